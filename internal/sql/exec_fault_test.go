@@ -169,7 +169,7 @@ func TestAResultGetsTheCurrentTimeIfItsTopicWouldRefuseItsOwn(t *testing.T) {
 }
 
 func TestNullIsAGroupInTheStandardDialect(t *testing.T) {
-	const query = `SET 'klamm.dialect' = 'standard';
+	const query = `SET 'klamm.dialect' = 'standard'; SET 'ksql.fail.on.production.error' = 'false';
 		CREATE %s s (k STRING %s, a STRING, b STRING) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);
 		CREATE TABLE counts WITH (KEY_FORMAT='JSON', VALUE_FORMAT='DELIMITED') AS
 		SELECT %s, count(*) FROM s GROUP BY %[3]s`

@@ -64,6 +64,7 @@ func TestAParallelScanShowsWhatOneGoroutineWould(t *testing.T) {
 	before := func(event string) []string { return want[:slices.Index(want, event)] }
 
 	const query = `SELECT n, text FROM s WHERE n % 3 = 0`
+	const standard, skipping = `SET 'klamm.dialect' = 'standard';`, `SET 'ksql.fail.on.deserialization.error' = 'false';`
 	for _, test := range []struct {
 		script string
 		want   []string
@@ -72,7 +73,8 @@ func TestAParallelScanShowsWhatOneGoroutineWould(t *testing.T) {
 		{query, want, false},
 		{query + ` LIMIT 300`, want[:300], false},
 		{`SET 'ksql.fail.on.deserialization.error' = 'true';` + query, before("fault at 999"), true},
-		{`SET 'klamm.dialect' = 'standard';` + query + ` AND 100000 / (n - 6300) <> 0`, before("6300"), true},
+		{standard + query, before("fault at 999"), true},
+		{standard + skipping + query + ` AND 100000 / (n - 6300) <> 0`, before("6300"), true},
 	} {
 		got, err := pullEvents(t, &sqltest.Cluster{}, values, test.script)
 		if (err != nil) != test.fails || !slices.Equal(got, test.want) {

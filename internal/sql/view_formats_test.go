@@ -50,7 +50,7 @@ func TestAViewRefusesFormatsThatCannotHoldIt(t *testing.T) {
 	}
 }
 
-func TestATimeFromANumberInAnotherUnitGetsANotice(t *testing.T) {
+func TestATimeFromANumberInAnotherUnitIsAnErrorUnlessPostgresHasIt(t *testing.T) {
 	const seconds, millis, micros = 1772355600, 1772355600000, 1772355600000000
 
 	for _, c := range []struct {
@@ -63,10 +63,11 @@ func TestATimeFromANumberInAnotherUnitGetsANotice(t *testing.T) {
 		{"SELECT count(*) FROM t0 WHERE at > '2020-01-01'", `"1970-01-20T12:30:00Z"`, seconds, "year 1970"},
 		{"SELECT max(to_timestamp(c)) FROM t0", seconds, seconds / 1000, "TO_TIMESTAMP gives a time in the year 1970"},
 		{"SELECT count(*) FROM t0 WHERE from_unixtime(c) < '2030-01-01'", millis, micros, "year 58133"},
-		{"SELECT max(from_unixtime(c)) FROM t0", millis, micros, "FROM_UNIXTIME gives"},
+		{"SELECT max(from_unixtime(c)) FROM t0", millis, micros, "FROM_UNIXTIME has failed"},
 		{"SELECT max(timestamptz 'epoch' + c * interval '1 millisecond') FROM t0", millis, seconds, "year 1970"},
 	} {
 		r := newView(t, c.query)
+		isPostgres := strings.Contains(c.query, "to_timestamp") || strings.Contains(c.query, "epoch")
 
 		for _, value := range []any{c.right, c.odd, c.right} {
 			column := "c"
@@ -76,18 +77,21 @@ func TestATimeFromANumberInAnotherUnitGetsANotice(t *testing.T) {
 
 			r.put("t0", 1, `{%q:%v}`, column, value)
 			r.runWith(0, nil)
-			if isOdd := value == c.odd; (r.progress.FarTimes > 0) != isOdd {
-				t.Errorf("%s: the view counts %d far times for %v", c.query, r.progress.FarTimes, value)
+			isOdd, faults := value == c.odd, r.progress.Faults
+			if (faults.FarTimes > 0) != (isOdd && isPostgres) || (faults.Errors > 0) != (isOdd && !isPostgres) {
+				t.Errorf("%s: the view has the faults %+v for %v", c.query, faults, value)
 			}
 
 			// A query of a stream decodes in another way than one of a table.
 			r.logs[partition{Topic: "s0"}], r.cut = nil, nil
 			r.event(fmt.Sprintf(`{%q:%v}`, column, value))
 			q := r.execute(strings.Replace(c.query, "t0", "s0", 1)).(*engine.Query)
-			if _, err := q.Run(t.Context(), func(exec.Change) error { return nil }, nil); err != nil {
-				t.Fatal(err)
+			_, err := q.Run(t.Context(), func(exec.Change) error { return nil }, nil)
+			got := q.Faults()
+			if err != nil {
+				got = err.Error()
 			}
-			if got := q.Faults(); (got != "") != (value == c.odd) || got != "" && !strings.Contains(got, c.wantInQuery) {
+			if (err != nil) != (isOdd && !isPostgres) || (got != "") != isOdd || got != "" && !strings.Contains(got, c.wantInQuery) {
 				t.Errorf("%s: the notice for %v is %q", c.query, value, got)
 			}
 		}

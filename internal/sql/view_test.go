@@ -1,6 +1,7 @@
 package sql_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -163,20 +164,46 @@ func TestAViewTakesDoublesBackWithoutATrace(t *testing.T) {
 	r.wantRows("[0.1,0.1]")
 }
 
+func TestAViewSortsNaNLast(t *testing.T) {
+	r := newView(t, "SELECT min(d), max(d) FROM t0")
+	r.put("t0", 1, `{"d":"NaN"}`)
+	r.put("t0", 2, `{"d":-1}`)
+	r.put("t0", 3, `{"d":"Infinity"}`)
+	r.wantRows(`[-1.0,"NaN"]`)
+}
+
+func TestOnlyAViewWithANaNInAnotherOrderHasToBeRebuilt(t *testing.T) {
+	for value, wantLost := range map[string]bool{`1.5`: false, `"NaN"`: true} {
+		r := newView(t, "SELECT count(*) FROM t0 WHERE d > 1 OR d < 0 OR d = 'NaN' GROUP BY d")
+		r.put("t0", 1, `{"d":%s}`, value)
+		r.runWith(0, nil)
+
+		for key, stored := range r.committed {
+			r.committed[key] = bytes.Replace(stored, []byte(`"sortsNaNLast"`), []byte(`"unknownField"`), 1)
+		}
+
+		r.put("t0", 2, `{"d":2}`)
+		if err := r.tryWith(0, nil); errors.As(err, new(*materialize.LostError)) != wantLost {
+			t.Errorf("with %s, the error is %v", value, err)
+		}
+	}
+}
+
 func TestARecordThatDoesNotFitFailsAViewUntilItIsReplaced(t *testing.T) {
 	r := newView(t, "SELECT a, b FROM t1")
 	r.put("t1", 1, `{"b":1}`)
-	r.put("t1", 2, `not JSON`)
 	r.wantRows("[1,1]")
 
+	r.put("t1", 2, `not JSON`)
 	r.put("t1", 1, `{"b":"many"}`)
 	r.put("t1", 3, `{"b":3}`)
 	r.wantRows("[1,1]")
-	if f := r.progress.Faults; f.Errors != 1 || f.Skipped != 1 || !strings.Contains(f.Error, "offset 2") {
+	if f := r.progress.Faults; f.Errors != 2 || f.Skipped != 0 || !strings.Contains(f.Error, "offset 1") {
 		t.Errorf("the faults are %+v", f)
 	}
 
 	r.put("t1", 1, `{"b":2}`)
+	r.put("t1", 2, "")
 	r.wantRows("[1,2]", "[3,3]")
 }
 

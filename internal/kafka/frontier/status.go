@@ -29,6 +29,8 @@ type Status struct {
 	Notices []string
 	// Snapshot says which snapshot is unfinished, or is empty. It is one of the Notices.
 	Snapshot string
+	// Defect is one of the Notices that says why the rows are wrong until a copy ends or the user acts, or is empty.
+	Defect string
 	// Outage says why the frontier does not move, or is empty. HasFailed says that the reason is an error.
 	Outage    string
 	HasFailed bool
@@ -75,11 +77,17 @@ func (s *Status) addTable(f *Frontier, t *Table) {
 	case Incremental:
 		s.Notices = append(s.Notices, fmt.Sprintf("connector %s is still copying %s, so rows may be missing or old",
 			f.Connector, t.Name))
+
+		// A copy of a table that is right already changes nothing.
+		if slices.ContainsFunc(slices.Concat(f.Differences, t.Differences), func(d Difference) bool { return d.At > t.Repaired }) {
+			s.Defect = s.Notices[len(s.Notices)-1]
+		}
 	}
 
 	if t.Retyped != "" {
 		s.Notices = append(s.Notices, fmt.Sprintf("the rows may differ from %s: %s; drop the table in SQL and declare it again, "+
 			"and then run: klamm connect snapshot %s %s --stop", t.Name, t.Retyped, shellWord(f.Connector), shellWord(t.Name)))
+		s.Defect = s.Notices[len(s.Notices)-1]
 	}
 
 	for _, d := range slices.Concat(f.Differences, t.Differences) {

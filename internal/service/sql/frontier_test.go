@@ -209,7 +209,6 @@ func (s *shop) ask(statements string) string {
 	s.ok(err)
 
 	var notes []string
-	config.Database = "standard"
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notes = append(notes, n.Message) }
 	conn, err := pgconn.ConnectConfig(s.t.Context(), config)
 	s.ok(err)
@@ -230,6 +229,9 @@ func (s *shop) declare(topicA, topicB string) {
 }
 
 const sums = "SELECT (SELECT sum(v) FROM a) AS a, (SELECT sum(v) FROM b) AS b"
+
+// anyway lets the statements after it read rows that are not current.
+const anyway = "SET klamm.fail.on.stale.rows = false;"
 
 // await waits until the pull query gives some sums, with the words of a notice or without any. The view must then agree.
 func (s *shop) await(rows, notice string) {
@@ -279,14 +281,18 @@ func TestReadersSeeOnlyWholeTransactionsOfTheDatabase(t *testing.T) {
 	s.want(s.ask("REFRESH MATERIALIZED VIEW sums; SELECT v FROM a WHERE id = 1"), "[[10]]")
 }
 
-func TestAViewWaitsForTheFirstSnapshot(t *testing.T) {
+func TestReadersWaitForTheFirstSnapshot(t *testing.T) {
 	s := newShop(newCluster(t), "")
 	s.poll("a:loading b:loading a:began a1=1 a2=1 a:replaced a:ended b:began b1=1 |")
 	s.declare("a", "b")
-	s.eventually("the query has the rows so far", func() bool { return strings.HasPrefix(s.ask(sums), "[[2 1]]") })
-	s.want(s.ask(sums), "has not finished its snapshot of s.b", "!s.a")
+	s.eventually("there are the rows so far", func() bool { return strings.HasPrefix(s.ask(anyway+sums), "[[2 1]]") })
+	s.want(s.ask(anyway+sums), "has not finished its snapshot of s.b", "!s.a")
+
+	early := make(chan string)
+	go func() { early <- s.ask(sums) }()
 
 	s.poll("b2=1 b:replaced b:ended |")
+	s.want(<-early, "[[2 2]]")
 	s.want(s.ask("SELECT * FROM sums"), "[[2 2]]")
 }
 
@@ -314,6 +320,20 @@ func TestAFinishedSnapshotReplacesOnlyTheRowsOfItsTable(t *testing.T) {
 	s.poll("a:reloading a:began a:replaced a:ended |")
 	s.eventually("the query has no row of a", func() bool { return s.ask(sums) == "[[100 100]]" })
 	s.want(s.ask("REFRESH MATERIALIZED VIEW sums; SELECT * FROM sums"), "[[100 100]]", "!snapshot")
+}
+
+func TestReadersFailWhileACopyFillsATable(t *testing.T) {
+	s := newShop(newCluster(t), "")
+	s.poll("a1=1 b1=1 |")
+	s.declare("a", "b")
+	s.await("[[1 1]]", "")
+
+	s.poll("a:differs a:reloading a:began a2=1 |")
+	s.eventually("the query fails", func() bool { return strings.HasPrefix(s.ask(sums), "error") })
+	s.want(s.ask("SELECT * FROM sums"), "error", "is still copying s.a")
+
+	s.poll("a1=1 a:replaced a:ended |")
+	s.await("[[2 1]]", "")
 }
 
 func TestForeignRecordsFreezeNobody(t *testing.T) {
@@ -347,13 +367,22 @@ func TestAFrontierTakesOverTheTopicsOfAnEarlierWorker(t *testing.T) {
 	s.await("[[2 2]]", "")
 }
 
-func TestRefreshFailsWithItsConnector(t *testing.T) {
+func TestReadersFailWithTheirConnector(t *testing.T) {
 	s := newShop(newCluster(t), "")
 	s.poll("a1=1 b1=1 |")
 	s.declare("a", "b")
 
+	s.await("[[1 1]]", "")
+	s.want(s.ask("CREATE MATERIALIZED VIEW m AS SELECT * FROM a; REFRESH MATERIALIZED VIEW m;"+
+		"CREATE TABLE copied WITH (key_format='JSON') AS SELECT * FROM m"), "!error")
+
 	s.database.results <- result{err: errors.New("the slot is gone")}
-	s.await("[[1 1]]", "connector shop has failed")
+	s.eventually("the query fails", func() bool { return strings.HasPrefix(s.ask(sums), "error") })
+	for _, query := range []string{sums, "SELECT * FROM a WHERE id = 1", "SELECT * FROM sums", "SELECT * FROM copied"} {
+		s.want(s.ask(query), "error", "connector shop has failed")
+	}
+
+	s.want(s.ask(anyway+"SELECT * FROM sums"), "[[1 1]]", "connector shop has failed")
 	s.want(s.ask("REFRESH MATERIALIZED VIEW sums"), "error", "klamm connect status shop")
 	s.eventually("the status says so", func() bool { return strings.Contains(s.ask("SHOW MATERIALIZED VIEWS"), "shop has failed") })
 
@@ -426,7 +455,7 @@ func TestAConnectorCannotForgeAFrontier(t *testing.T) {
 	})
 }
 
-func TestAQueryWarnsIfItComparesACapturedTypeOtherwise(t *testing.T) {
+func TestAQueryIsRefusedIfItComparesACapturedTypeOtherwise(t *testing.T) {
 	s := newShop(newCluster(t), "")
 	s.poll(`a:enum b:citext c:char a1="x" b1="x" c1="x" |`)
 	for _, table := range []string{"a", "b", "c"} {
@@ -454,8 +483,8 @@ func TestAQueryWarnsIfItComparesACapturedTypeOtherwise(t *testing.T) {
 		"SELECT length(v) FROM c":                                          "char(n)",
 	} {
 		got := s.ask(query)
-		if strings.HasPrefix(got, "error") || strings.Contains(got, "may differ") != (want != "") || !strings.Contains(got, want) {
-			t.Errorf("%s gives %s, want a warning about %q", query, got, want)
+		if strings.HasPrefix(got, "error") != (want != "") || !strings.Contains(got, want) {
+			t.Errorf("%s gives %s, want an error about %q", query, got, want)
 		}
 	}
 }
@@ -489,8 +518,8 @@ func TestAConnectorOutlivesTheTopicOfTheFrontiers(t *testing.T) {
 	}
 }
 
-func TestNewReadersLearnThatACapturedTopicHasLostEvents(t *testing.T) {
-	const lost = "topic a has lost its oldest events"
+func TestNewReadersFailOnACapturedTopicThatHasLostEvents(t *testing.T) {
+	const lost = "table A may lack rows, because topic a has lost"
 
 	s := newShop(newCluster(t), "")
 	s.poll("a1=1 b1=1 |")
@@ -499,9 +528,32 @@ func TestNewReadersLearnThatACapturedTopicHasLostEvents(t *testing.T) {
 
 	s.deleteRecords("a")
 	s.poll("a2=2 |")
-	s.eventually("the query has a notice", func() bool { return strings.HasPrefix(s.ask(sums), "[[2 1]] "+lost) })
+	s.want(s.ask(sums), "error", lost)
+	s.want(s.ask("SELECT * FROM a WHERE id = 1"), "error", lost)
 	s.eventually("the view has all rows", func() bool { return s.ask("SELECT * FROM sums") == "[[3 1]]" })
-	s.want(s.ask("CREATE MATERIALIZED VIEW later AS "+sums), lost)
+	s.want(s.ask("CREATE MATERIALIZED VIEW later AS "+sums), "error", lost)
+	s.want(s.ask("ALTER MATERIALIZED VIEW sums REBUILD"), "error", lost)
+	s.want(s.ask("CREATE OR REPLACE MATERIALIZED VIEW sums AS "+sums), "has this query already")
+
+	// The user accepts this loss, and no later one.
+	s.want(s.ask("ALTER TABLE a SKIP ERRORS;"+sums), "[[2 1]]")
+	s.want(s.ask("CREATE OR REPLACE MATERIALIZED VIEW sums AS "+sums), "has this query already")
+	s.deleteRecords("a")
+	s.want(s.ask(sums), "error", lost)
+}
+
+func TestQueriesFailOnAPlainTableThatHasLostRecords(t *testing.T) {
+	s := newShop(newCluster(t), "")
+	s.createTopics(1, "t")
+	s.ask("CREATE TABLE t (k text PRIMARY KEY, n int) WITH (kafka_topic='t', value_format='JSON'); INSERT INTO t VALUES ('a', 1)")
+	s.deleteRecords("t")
+
+	for _, statement := range []string{
+		"SELECT * FROM t", "SELECT * FROM t WHERE k = 'a'", "SELECT * FROM t EMIT CHANGES", "CREATE TABLE u AS SELECT * FROM t",
+	} {
+		s.want(s.ask(statement), "error", "ALTER TABLE T SKIP ERRORS")
+	}
+	s.want(s.ask("SET klamm.dialect = ksql; SELECT * FROM t"), "!error")
 }
 
 func TestReadersLearnThatAConverterHasReplacedANull(t *testing.T) {

@@ -95,6 +95,7 @@ func TestARebuildForgetsAnUnreadableRecordThatIsGone(t *testing.T) {
 	c := newCluster(t)
 	s := c.start()
 	s.run(`CREATE STREAM e (k STRING) WITH (KAFKA_TOPIC='e', VALUE_FORMAT='JSON', PARTITIONS=1);
+		SET 'ksql.fail.on.deserialization.error'='false';
 		CREATE MATERIALIZED VIEW n AS SELECT count(*) FROM e;`)
 	c.publish(s)
 

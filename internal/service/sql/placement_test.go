@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/format"
+	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/sqltest"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/testing/testclient"
@@ -300,29 +301,36 @@ func TestACopyOfATableWarnsOnlyIfKeysMoveWithinItsBacklog(t *testing.T) {
 	}
 }
 
-func TestAPushQueryWarnsOfNewPartitions(t *testing.T) {
-	c := newCluster(t)
-	c.createTopics(2, "e")
+func TestAPushQueryEndsOrWarnsAtNewPartitions(t *testing.T) {
+	const grown = "topic e has 3 partitions now"
 
-	session := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(engine.NewCluster(c.cl, nil))
-	result, err := session.Run(t.Context(), syntax.Text{SQL: "SELECT * FROM e EMIT CHANGES"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.grow("e")
+	for _, dialect := range []string{settings.Standard, settings.KsqlDB} {
+		t.Run(dialect, func(t *testing.T) {
+			c := newCluster(t)
+			c.createTopics(2, "e")
 
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
+			session := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(engine.NewCluster(c.cl, nil))
+			session.DefaultDialect = dialect
+			result, err := session.Run(t.Context(), syntax.Text{SQL: "SELECT * FROM e EMIT CHANGES"})
+			if err != nil {
+				t.Fatal(err)
+			}
+			c.grow("e")
 
-	q := result.(*engine.Query)
-	_, err = q.Run(ctx, func(exec.Change) error { return nil }, func() error {
-		if strings.Contains(q.Faults(), "topic e has 3 partitions now") {
-			return exec.ErrLimit
-		}
-		return nil
-	})
-	if err != nil {
-		t.Errorf("%v, with the warnings %q", err, q.Faults())
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			defer cancel()
+
+			q := result.(*engine.Query)
+			_, err = q.Run(ctx, func(exec.Change) error { return nil }, func() error {
+				if strings.Contains(q.Faults(), grown) {
+					return exec.ErrLimit
+				}
+				return nil
+			})
+			if (err == nil) != (dialect == settings.KsqlDB) || err != nil && !strings.Contains(err.Error(), grown) {
+				t.Errorf("%v, with the warnings %q", err, q.Faults())
+			}
+		})
 	}
 }
 

@@ -49,7 +49,8 @@ func (v *View) Reads(name string) bool {
 // MeansSame reports whether two views have the same query on the same inputs.
 func (v *View) MeansSame(other *View) bool {
 	isSame := func(a, b Input) bool {
-		return a.Name == b.Name && a.Columns == b.Columns && reflect.DeepEqual(a.Undeclared, b.Undeclared)
+		return a.Name == b.Name && a.Columns == b.Columns &&
+			reflect.DeepEqual(a.Undeclared.WithoutChecks(), b.Undeclared.WithoutChecks())
 	}
 
 	a, b := v.Definition, other.Definition

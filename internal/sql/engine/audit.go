@@ -67,7 +67,7 @@ func describeChange(statement syntax.Statement) (audit.Entry, []syntax.Name) {
 	case *syntax.Rebuild:
 		return change("REBUILD", "MATERIALIZED VIEW", "", s.Name)
 	case *syntax.SkipErrors:
-		return change("ALTER", syntax.MaterializedView, " to skip its errors", s.Name)
+		return change("ALTER", s.Kind, " to skip its errors", s.Name)
 	case *syntax.DropSource:
 		detail := onlyIf(s.DeleteTopic, " with its topic") + onlyIf(s.Cascade, " and its dependents")
 		return change("DROP", s.Kind, detail, s.Names...)

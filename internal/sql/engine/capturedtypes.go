@@ -9,6 +9,7 @@ import (
 
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -46,16 +47,18 @@ func deviationOf(databaseType string) deviation {
 			"set the connector's interval.handling.mode=string, and copy the table again"}
 	}
 
-	return deviation{comparisons, "is " + databaseType + " in the database, but is ordered as text here"}
+	return deviation{comparisons, "is " + databaseType + " in the database, but is ordered as text here; if that is what you " +
+		"want, use lower() on it"}
 }
 
-// warnAboutCapturedTypes warns if a plan uses a captured column in a way in which its database would give another answer.
-func (x *execution) warnAboutCapturedTypes(p *plan.Plan) {
+// checkCapturedTypes refuses a plan that uses a captured column in a way in which its database would give another answer.
+// ksqlDB's dialect only warns, and so does an interval, which is right unless it has months.
+func (x *execution) checkCapturedTypes(p *plan.Plan) error {
 	if !slices.ContainsFunc(p.Sources(), func(s *plan.Source) bool { return s.HasChangeEvents() || s.Materialized }) {
-		return
+		return nil
 	}
 
-	warnings := map[string]bool{}
+	isRefused := map[string]bool{} // by the text of each deviation
 	for column, uses := range p.Lineage().Uses {
 		if column.Source.Materialized {
 			uses &^= plan.Returns // the view's creator was told
@@ -70,16 +73,23 @@ func (x *execution) warnAboutCapturedTypes(p *plan.Plan) {
 
 		for _, origin := range x.capturedOrigins(column) {
 			name := origin.Source.Columns[origin.Index].Name
-			if d := deviationOf(x.databaseTypes(origin.Source.Topic)[strings.ToLower(name)]); d.uses&uses != 0 {
-				warnings[fmt.Sprintf("the result may differ from the database's, because the column %s of %s %s",
-					syntax.Spell(name), origin.Source.Noun(), d.description)] = true
+			databaseType := x.databaseTypes(origin.Source.Topic)[strings.ToLower(name)]
+			if d := deviationOf(databaseType); d.uses&uses != 0 {
+				text := fmt.Sprintf("the result may differ from the database's, because the column %s of %s %s",
+					syntax.Spell(name), origin.Source.Noun(), d.description)
+				isRefused[text] = p.IsStrict() && databaseType != format.DurationType
 			}
 		}
 	}
 
-	for _, warning := range slices.Sorted(maps.Keys(warnings)) {
-		x.warn(warning)
+	for _, text := range slices.Sorted(maps.Keys(isRefused)) {
+		if isRefused[text] {
+			return sqlstate.FeatureNotSupported.Errorf("%s", text)
+		}
+		x.warn(text)
 	}
+
+	return nil
 }
 
 // capturedOrigins returns the captured columns whose values a column has, also through materialized views.

@@ -268,6 +268,7 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 
 		x := &execution{Session: s, ctx: ctx, catalog: c, sql: statement.SQL, meter: meter.New(ctx, "the statement")}
 		x.Cluster, x.keepsRunning = s.Cluster, keepsRunning(statement.Statement)
+		x.acceptsLoss = statement.precondition != nil
 		x.Functions = cmp.Or(statement.extension.Functions, s.Functions)
 		x.planner = &plan.Planner{
 			Builtin:          statement.extension.Builtin,
@@ -319,6 +320,8 @@ type execution struct {
 	Cluster Cluster
 
 	keepsRunning bool
+	// acceptsLoss says that an operator has accepted the loss for which the statement is the remedy.
+	acceptsLoss bool
 
 	ctx     context.Context
 	catalog *catalog.Catalog
@@ -333,6 +336,8 @@ type execution struct {
 	expanded []string
 	// createdTopic is the topic that this attempt or an earlier one has created for a materialized view.
 	createdTopic string
+	// deviation refuses the last view that was planned, unless the catalog has that view already.
+	deviation error
 	// user is nil until identify has asked.
 	user *auth.Identity
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/kafka/frontier"
 	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/sqlstate"
 )
@@ -188,24 +190,38 @@ func noticesOf(bounds map[string]frontier.Bound) (notices []string) {
 	return notices
 }
 
-// captureNotices returns what the readers of some views should know about their connectors.
-func (w ViewWatcher) captureNotices(ctx context.Context, views ...awaitedView) []string {
+// failureIn says which connector of some topics has failed, or why their rows are wrong for now. Otherwise it returns "".
+func failureIn(bounds map[string]frontier.Bound) string {
+	for _, topic := range slices.Sorted(maps.Keys(bounds)) {
+		switch b := bounds[topic]; {
+		case b.HasFailed:
+			return b.Outage
+		case b.Defect != "":
+			return b.Defect
+		}
+	}
+
+	return ""
+}
+
+// captureNotices returns what the readers of some views should know about their connectors, and their failureIn.
+func (w ViewWatcher) captureNotices(ctx context.Context, views ...awaitedView) (notices []string, failure string) {
 	ctx, cancel := context.WithTimeout(ctx, noticeTimeout)
 	defer cancel()
 
 	queries := client.Map(views, func(v awaitedView) *catalog.Query { return v.Query })
 	bounds, err := w.currentBounds(ctx, w.capturedTopics(queries...))
 	if err != nil {
-		return []string{fmt.Sprintf("it is unknown whether the connectors are up to date: %v", err)}
+		return []string{fmt.Sprintf("it is unknown whether the connectors are up to date: %v", err)}, ""
 	}
 
-	notices := noticesOf(bounds)
+	notices = noticesOf(bounds)
 	for _, v := range views {
 		if lacksSnapshot(v.Query, v.progress, bounds) {
 			notices = append(notices, v.Plan.Sink.Noun()+" has yet to read the latest snapshot of its tables")
 		}
 	}
-	return notices
+	return notices, failureIn(bounds)
 }
 
 // lacksSnapshot reports whether a view still has the rows from before a snapshot, which has ended the notices about them.
@@ -297,11 +313,12 @@ type pullTopics struct {
 	Cluster
 	query    *Query
 	captured []string
+	tables   []*plan.Source            // see wholeTables
 	bounds   map[string]frontier.Bound // nil before Cut
 }
 
 func (q *Query) newTopics(p *plan.Plan) *pullTopics {
-	t := &pullTopics{Cluster: q.cluster, query: q}
+	t := &pullTopics{Cluster: q.cluster, query: q, tables: wholeTables(p)}
 	for _, source := range p.Sources() {
 		if source.HasChangeEvents() {
 			t.captured = append(t.captured, source.Topic)
@@ -319,10 +336,54 @@ func (t *pullTopics) Replaced(topic string) map[frontier.Origin]int64 {
 	return t.bounds[topic].Replaced
 }
 
-// Cut implements exec.Topics. During a table's first snapshot there is no frontier to read, so it has the rows so far.
+// Spans implements exec.Topics.
+func (t *pullTopics) Spans(ctx context.Context, topic string, b exec.Bounds) ([]records.Span, error) {
+	spans, err := t.Cluster.Spans(ctx, topic, b)
+	return spans, cmp.Or(err, checkWhole(ctx, t.Cluster, t.tables, spans))
+}
+
+// Cut implements exec.Topics. A table has only some of its rows during its first snapshot, so Cut waits for the end of that.
 func (t *pullTopics) Cut(ctx context.Context, topics []string) ([]records.Span, error) {
+	pauses := backoff.New(shortestViewPause, longestViewPause)
+
+	for hoped := time.Now(); ; {
+		spans, err := t.cutAtFrontiers(ctx, topics)
+		if err != nil || !t.query.needsCurrentRows() {
+			return spans, err
+		}
+		if failure := failureIn(t.bounds); failure != "" {
+			return nil, errStale(failure)
+		}
+
+		switch b, isUnfinished := firstSnapshotIn(t.bounds); {
+		case !isUnfinished:
+			return spans, nil
+		case b.Outage == "":
+			hoped = time.Now()
+		case time.Since(hoped) > viewPatience:
+			return nil, errStale(b.Snapshot + ", and " + b.Outage)
+		}
+
+		if !pauses.Wait(ctx) {
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// firstSnapshotIn returns the bound of a table whose first snapshot is unfinished.
+func firstSnapshotIn(bounds map[string]frontier.Bound) (_ frontier.Bound, found bool) {
+	for _, topic := range slices.Sorted(maps.Keys(bounds)) {
+		if b := bounds[topic]; b.IsEmpty && b.Snapshot != "" {
+			return b, true
+		}
+	}
+
+	return frontier.Bound{}, false
+}
+
+func (t *pullTopics) cutAtFrontiers(ctx context.Context, topics []string) ([]records.Span, error) {
 	spans, err := t.Cluster.Cut(ctx, topics)
-	if err != nil {
+	if err := cmp.Or(err, checkWhole(ctx, t.Cluster, t.tables, spans)); err != nil {
 		return nil, err
 	}
 
@@ -336,7 +397,7 @@ func (t *pullTopics) Cut(ctx context.Context, topics []string) ([]records.Span, 
 	}
 
 	limitSpans(spans, t.bounds)
-	t.query.captureNotes.Store(new(append(noticesOf(t.bounds), lostEventNotices(ctx, t.Cluster, captured)...)))
+	t.query.captureNotes.Store(new(noticesOf(t.bounds)))
 	return spans, nil
 }
 

@@ -55,7 +55,7 @@ func (x *execution) inserter(target *plan.Source, name syntax.Name) (*Inserter, 
 	}
 
 	i := &Inserter{
-		Writer:     exec.NewWriter(target, x.Cluster.Registry()),
+		Writer:     exec.NewWriter(target, x.Cluster.Registry(), x.SettingsIn(x.catalog)),
 		Target:     target,
 		cluster:    x.Cluster,
 		partitions: t.Partitions,

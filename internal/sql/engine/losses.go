@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
@@ -46,7 +47,7 @@ func (e *Engine) JobOf(q *catalog.Query) loss.Name {
 // loss. That result lacks everything since. A materialized view reports its own losses.
 func (x *execution) checkWriters(p *plan.Plan) error {
 	writers := slices.DeleteFunc(writersOf(x.catalog, p), func(q *catalog.Query) bool { return q.Plan.View != nil })
-	if len(writers) == 0 {
+	if len(writers) == 0 || !p.Settings.Bool(settings.FailOnStaleRows) {
 		return nil
 	}
 

@@ -14,7 +14,9 @@ import (
 	"github.com/klamm/klamm/internal/sql/incremental"
 	"github.com/klamm/klamm/internal/sql/optimize"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/spill"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
@@ -29,8 +31,7 @@ func (x *execution) planView(query *syntax.Select, columns []syntax.Name, name, 
 		return nil, err
 	}
 
-	x.warnAboutCapturedTypes(p)
-	x.warnAboutLostEvents(p)
+	x.deviation = cmp.Or(x.checkCapturedTypes(p), p.CheckOrders())
 
 	options := optimize.Options{Functions: x.Functions, Meter: x.meter, Records: x.countRecords, View: true}
 	if err := optimize.Plan(p, options); err != nil {
@@ -85,7 +86,8 @@ func (x *execution) refreshView(q *catalog.Query) error {
 		refreshed = append(refreshed, awaitedView{Query: view})
 	}
 
-	for _, notice := range w.captureNotices(x.ctx, refreshed...) {
+	notices, _ := w.captureNotices(x.ctx, refreshed...) // refresh has failed for a failure
+	for _, notice := range notices {
 		x.warn(notice)
 	}
 	return nil
@@ -108,7 +110,9 @@ func (q *Query) awaitViews(ctx context.Context) (views []awaitedView, _ error) {
 		now := cmp.Or(current.Queries[view.ID], view) // it has another application after a rebuild or a replacement
 		views = append(views, awaitedView{Query: now, progress: p, hasStopped: now.Paused || p.Failure != ""})
 
-		if err := q.watcher.obstacle(view, p); err != nil {
+		if err := q.watcher.obstacle(view, p); err != nil && p.Failure != "" && !now.Paused && q.needsCurrentRows() {
+			return nil, errStale(err.Error())
+		} else if err != nil {
 			notes = append(notes, "the rows may be old, because "+err.Error())
 		} else if note := q.watcher.ageNote(ctx, now, p); note != "" {
 			notes = append(notes, note)
@@ -124,9 +128,23 @@ func (q *Query) awaitViews(ctx context.Context) (views []awaitedView, _ error) {
 		}
 	}
 
-	notes = append(notes, q.watcher.captureNotices(ctx, views...)...)
+	notices, failure := q.watcher.captureNotices(ctx, views...)
+	if failure != "" && q.needsCurrentRows() {
+		return nil, errStale(failure)
+	}
+
+	notes = append(notes, notices...)
 	q.viewNotes.Store(&notes)
 	return views, nil
+}
+
+// needsCurrentRows reports whether the query fails if something below it has, instead of reading the last rows of that.
+func (q *Query) needsCurrentRows() bool { return q.Plan.Settings.Bool(settings.FailOnStaleRows) }
+
+// errStale is the error of a query that needsCurrentRows.
+func errStale(reason string) error {
+	return sqlstate.ObjectNotInPrerequisiteState.Errorf("the rows are not current, because %s; to read them anyway, first run: "+
+		"SET '%s'='false'", reason, settings.FailOnStaleRows)
 }
 
 // watchViews ends a push query when a view below it has no result any more. Its topic would just fall silent.
@@ -149,6 +167,13 @@ func (p *pusher) watchViews() {
 				p.cancel(p.watcher.obstacle(view, progress))
 			} else if err := rowFailure(view, progress.Faults); err != nil {
 				p.cancel(err)
+			}
+		}
+
+		statuses, _ := p.watcher.statuses(p.ctx, p.watcher.capturedTopics(p.views...))
+		for _, status := range statuses {
+			if status.HasFailed && p.needsCurrentRows() {
+				p.cancel(errStale(status.Outage))
 			}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/sqlstate"
@@ -44,6 +45,8 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 	if err != nil {
 		return nil, err
 	}
+
+	x.inheritDefaults(p, replaced)
 	if err := x.growCatalog(planSize(p) + sourceSize(p.Sink)); err != nil {
 		return nil, err
 	}
@@ -57,6 +60,8 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 				replaced.ID, err, old.Noun())
 		}
 		x.warn(warning)
+	} else if err := cmp.Or(x.checkOldRows(p.Sink), x.checkTablesAreWhole(p)); err != nil {
+		return nil, err
 	}
 
 	q, err := x.newQuery(fmt.Sprintf("C%cAS_%s_%d", s.Kind[0], localName(s.Name.Value), x.catalog.Head.Sequence), p)
@@ -85,10 +90,6 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 	if err != nil {
 		return nil, err
 	}
-	if replaced == nil {
-		x.warnAboutOldRows(p.Sink)
-		x.warnAboutSkippedRows(q)
-	}
 	x.warnAboutFractions(p.Sink.Topic, p.FractionalColumns())
 
 	records, err := x.putQuery(q)
@@ -106,31 +107,49 @@ func (x *execution) warn(warning string) {
 	}
 }
 
-// warnAboutSkippedRows warns in the standard dialect if a query leaves out existing records, and nobody has asked for it.
-func (x *execution) warnAboutSkippedRows(q *catalog.Query) {
-	if _, isChosen := x.Overrides[settings.OffsetReset]; isChosen || !x.planner.Standard {
+// inheritDefaults gives CREATE … AS the defaults of the standard dialect, with which its result equals its SELECT. A replacement
+// keeps those of the query that it replaces, which may be nil.
+func (x *execution) inheritDefaults(p *plan.Plan, replaced *catalog.Query) {
+	if !x.planner.Standard {
 		return
 	}
 
-	for _, source := range q.Plan.Sources() {
-		if slices.ContainsFunc(q.Start[source.Topic], func(offset int64) bool { return offset > 0 }) {
-			x.warn(fmt.Sprintf("the query skips the rows that %s has already; to include them, create it after "+
-				"SET '%s'='earliest'; %s", source.Noun(), settings.OffsetReset, plan.ViewAdvice))
-		}
+	start, nulls := "earliest", format.NullsAsOptional
+	if replaced != nil {
+		start, nulls = replaced.Plan.Settings[settings.OffsetReset], replaced.Plan.Sink.Value.Nulls
+	}
+
+	if start != "" {
+		p.Settings = settings.Settings{settings.OffsetReset: start}.With(p.Settings)
+	}
+	if value := &p.Sink.Value; value.Format.IsProtobuf() && value.SchemaID == 0 {
+		value.Nulls = cmp.Or(value.Nulls, nulls)
 	}
 }
 
-// warnAboutOldRows warns if a query without state takes over a table that has rows, as it does after TERMINATE or DROP.
-func (x *execution) warnAboutOldRows(sink *plan.Source) {
-	if sink.Kind != syntax.Table {
-		return
+// checkOldRows refuses a new query whose topic has records already, as it does after TERMINATE or DROP. ksqlDB's dialect only
+// warns. A user who has chosen where the query starts may add to a stream.
+func (x *execution) checkOldRows(sink *plan.Source) error {
+	isTable := sink.Kind == syntax.Table
+	if !isTable && (!x.planner.Standard || x.planner.Settings.Has(settings.OffsetReset)) {
+		return nil
 	}
 
 	spans, _ := x.Cluster.Spans(x.ctx, sink.Topic, exec.Everything()) // the user needs no right to read the result
-	if slices.ContainsFunc(spans, func(s records.Span) bool { return s.Start < s.End }) {
+	switch {
+	case !slices.ContainsFunc(spans, func(s records.Span) bool { return s.Start < s.End }):
+		return nil
+	case !x.planner.Standard:
 		x.warn(fmt.Sprintf("topic %s has records, and the new query starts without state, so the table keeps the old "+
 			"rows that it does not overwrite; to start empty, drop it with DELETE TOPIC and create it again", sink.Topic))
+		return nil
+	case isTable:
+		return sqlstate.ObjectNotInPrerequisiteState.Errorf("topic %s has records, so the table would mix them with the "+
+			"results of the new query; choose another KAFKA_TOPIC, or delete the topic", sink.Topic)
 	}
+
+	return sqlstate.ObjectNotInPrerequisiteState.Errorf("topic %s has records, which the new query may write again; choose "+
+		"another KAFKA_TOPIC, or to add to them, first SET '%s' to 'earliest' or 'latest'", sink.Topic, settings.OffsetReset)
 }
 
 func (x *execution) insertInto(s *syntax.Insert, target *plan.Source) (Result, error) {
@@ -147,7 +166,7 @@ func (x *execution) insertInto(s *syntax.Insert, target *plan.Source) (Result, e
 	}
 	p, err := x.planner.InsertInto(s, target)
 	if err == nil {
-		err = cmp.Or(x.growCatalog(planSize(p)), x.checkQueryLimit(id, p))
+		err = cmp.Or(x.growCatalog(planSize(p)), x.checkQueryLimit(id, p), x.checkTablesAreWhole(p))
 	}
 	if err != nil {
 		return nil, err

@@ -69,6 +69,10 @@ func (q *Query) push(ctx context.Context, env exec.Env, each func(exec.Change) e
 	}
 
 	o.OnLate = func(r streams.LateRecord) { env.OnFault(exec.LateFault(r)) }
+	if q.Plan.Settings.Bool(settings.FailOnLateRow) {
+		o.OnLate = exec.FailLate
+	}
+
 	o.OnWarning = func(w streams.Warning) { env.OnFault(exec.Fault{Kind: exec.Warning, Err: errors.New(exec.Advice(w))}) }
 	if _, isSet := q.Plan.Settings[settings.MaxTimeAhead]; isSet {
 		o.MaxTimeAhead = time.Duration(q.Plan.Settings.Int(settings.MaxTimeAhead)) * time.Millisecond
@@ -97,7 +101,7 @@ func (q *Query) push(ctx context.Context, env exec.Env, each func(exec.Change) e
 	return exec.Reason(p.run(env))
 }
 
-// watchSizes warns once if a topic gets more partitions than it has in sizes.
+// watchSizes ends the query if a topic gets more partitions than it has in sizes. In ksqlDB's dialect it warns once.
 func (p *pusher) watchSizes(sizes map[string]int32, env exec.Env) {
 	for backoff.Sleep(p.ctx, sizeInterval); p.ctx.Err() == nil; backoff.Sleep(p.ctx, sizeInterval) {
 		for name, size := range sizes {
@@ -108,7 +112,11 @@ func (p *pusher) watchSizes(sizes map[string]int32, env exec.Env) {
 			}
 
 			const text = "topic %s has %d partitions now, and this query reads only the first %d; start it again"
-			env.OnFault(exec.Fault{Kind: exec.Warning, Err: fmt.Errorf(text, name, now.Partitions, size)})
+			if err := fmt.Errorf(text, name, now.Partitions, size); p.Plan.IsStrict() {
+				p.cancel(err)
+			} else {
+				env.OnFault(exec.Fault{Kind: exec.Warning, Err: err})
+			}
 			return
 		}
 	}

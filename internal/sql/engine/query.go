@@ -65,14 +65,17 @@ func (*Query) IsResult() {}
 // plan plans a query, and optimizes it if it is a pull query.
 func (x *execution) plan(s *syntax.Select) (*plan.Plan, error) {
 	p, err := x.planner.Query(s)
-	if err != nil || p.Mode != plan.Pull {
+	if err != nil {
+		return nil, err
+	}
+	if err := p.CheckOrders(); err != nil || p.Mode != plan.Pull {
 		return p, err
 	}
 
 	err = optimize.Plan(p, optimize.Options{Functions: x.Functions, Meter: x.meter, Records: x.countRecords})
 	if err == nil {
 		x.planner.WarnAboutTimes(p)
-		x.warnAboutCapturedTypes(p)
+		err = x.checkCapturedTypes(p)
 	}
 	return p, err
 }
@@ -102,6 +105,10 @@ func (x *execution) query(s *syntax.Select) (Result, error) {
 	q := &Query{ID: "query_" + rand.Text()[:12], Plan: p, Warnings: x.planner.Warnings, engine: x.Engine, cluster: x.Cluster}
 	q.topicIDs, q.functions = x.topicIDs, x.Functions
 	q.views, q.watcher = x.catalog.ViewsBelow(p), x.viewWatcher()
+	if p.IsStrict() {
+		q.views = x.catalog.ViewsUpstream(p)
+	}
+
 	if p.Mode == plan.Pull {
 		if own := x.ownRows(p); own != nil {
 			q.cluster = own
@@ -117,6 +124,10 @@ func (x *execution) query(s *syntax.Select) (Result, error) {
 			q.explainAfterRunning(*s.Analysis, time.Since(start))
 		}
 		return q, nil
+	}
+
+	if err := x.checkTablesAreWhole(p); err != nil {
+		return nil, err
 	}
 	q.ID, q.spans = "transient_"+rand.Text()[:12], map[string][]records.Span{}
 

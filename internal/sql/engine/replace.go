@@ -122,17 +122,29 @@ func (x *execution) checkAcyclic(pos syntax.Pos, p *plan.Plan) error {
 // isUnchanged reports whether a replacement would only compute the view again, which could lose rows. A script can then be
 // repeated.
 func (x *execution) isUnchanged(old, next *catalog.Query, v *catalog.View) bool {
-	stored := func(q *catalog.Query) string {
-		p := q.Plan.WithView(func(layout *plan.ViewLayout) { layout.Withheld, layout.Began = false, nil })
-		text, _ := json.Marshal([]any{p.Root, p.Columns, p.Settings, p.View, q.Owner}) // plain data
-		return string(text)
-	}
-	if old.Replacement != nil || !v.MeansSame(x.catalog.Views[v.Name]) || stored(old) != stored(next) {
+	if old.Replacement != nil || !v.MeansSame(x.catalog.Views[v.Name]) || meaningOf(old) != meaningOf(next) {
 		return false
 	}
 
 	progress, _ := x.viewWatcher().progress(x.ctx, old)
 	return progress.Failure == ""
+}
+
+// meaningOf returns a text that is the same for two queries of a view if they compute the same rows.
+func meaningOf(q *catalog.Query) string {
+	// The plan is plain data, and its JSON gives a copy whose sources can change.
+	var p plan.Plan
+	text, _ := json.Marshal(q.Plan)
+	_ = json.Unmarshal(text, &p)
+
+	p.View.Withheld = false
+	p.View.Began = nil
+	for _, source := range p.Sources() {
+		*source = *source.WithoutChecks()
+	}
+
+	text, _ = json.Marshal([]any{p.Root, p.Columns, p.Settings, p.View, q.Owner})
+	return string(text)
 }
 
 // teamPrefixOf returns what comes before the server's part in the name of a query's application.

@@ -178,7 +178,13 @@ func (x *execution) infer(topic string) (*plan.Source, error) {
 
 	// As text, times with different offsets or spellings would compare and sort wrongly.
 	inference := format.Inference{Registry: registry, Times: x.planner.Standard, Micros: !x.planner.Coarse}
+	inference.NotesUntyped = x.planner.Standard
 	value, valueType, err := inference.Infer(x.ctx, values)
+	if value.FineTimes && !inference.Micros { // milliseconds would cut these times
+		inference.Micros = true
+		value, valueType, err = inference.Infer(x.ctx, values)
+	}
+
 	var key *format.Spec
 	var keyType types.Type
 	if err == nil && len(keys) > 0 {

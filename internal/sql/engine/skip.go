@@ -44,6 +44,11 @@ func farTimesNote(q *catalog.Query, f materialize.Faults) string {
 
 // skipErrors lets a materialized view leave out the rows that fail at its last cut. The view restarts on its state.
 func (x *execution) skipErrors(s *syntax.SkipErrors) (Result, error) {
+	table := x.catalog.Sources[x.stored(s.Name).Value]
+	if s.Kind == syntax.Table && table != nil && table.Kind == syntax.Table && !table.Materialized {
+		return x.acceptLostRecords(table)
+	}
+
 	old, err := x.changeableView(s.Name)
 	if err != nil {
 		return nil, err

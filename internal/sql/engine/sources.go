@@ -81,6 +81,7 @@ func (x *execution) createSource(s *syntax.CreateSource) (Result, error) {
 	if err == nil {
 		if old != nil {
 			source.KeepTypes(old)
+			source.Accepted = old.Accepted
 		}
 		source.Statement = x.sql
 		err = x.growCatalog(sourceSize(source))

@@ -180,7 +180,8 @@ func (x *execution) newViewQuery(s *syntax.CreateView, v *catalog.View, user aut
 	p.View.Pool = with.String("POOL")
 	p.View.Began = x.logStarts(p)
 	p.Sink.Statement = x.sql
-	delete(p.Settings, settings.RemovedRows) // it is about this statement
+	delete(p.Settings, settings.RemovedRows)     // it is about this statement
+	delete(p.Settings, settings.FailOnStaleRows) // it is about readers
 
 	q := &catalog.Query{
 		ID:          fmt.Sprintf("VIEW_%s_%d", localName(v.Name), x.catalog.Head.Sequence),
@@ -204,6 +205,9 @@ func (x *execution) newViewQuery(s *syntax.CreateView, v *catalog.View, user aut
 func (x *execution) admitView(id string, v *catalog.View, q *catalog.Query) error {
 	size := viewSize(v) + planSize(q.Plan) + sourceSize(q.Plan.Sink)
 	if err := cmp.Or(x.checkChangeable(), x.growCatalog(size), x.checkQueryLimit(id, q.Plan)); err != nil {
+		return err
+	}
+	if err := cmp.Or(x.deviation, x.checkTablesAreWhole(q.Plan)); err != nil {
 		return err
 	}
 
@@ -290,6 +294,9 @@ func (x *execution) rebuild(s *syntax.Rebuild) (Result, error) {
 	q.Revision = x.catalog.Head.Sequence + 1
 	q.Application = x.teamPrefixOf(old) + x.applicationOf(&q)
 	q.Plan = old.Plan.WithView(func(layout *plan.ViewLayout) { layout.Began = x.logStarts(old.Plan) })
+	if err := x.checkTablesAreWhole(q.Plan); err != nil && !x.acceptsLoss {
+		return nil, err
+	}
 	if err := x.checkRemovedRows(old, q.Plan, warnByDefault); err != nil {
 		return nil, err
 	}

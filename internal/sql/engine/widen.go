@@ -100,7 +100,16 @@ func convertRow(row types.Row, from, to []plan.Output) bool {
 		}
 
 		var err error
-		if row[i], err = store(row[i], from[i].Type, to[i].Type); err != nil {
+		switch cast := types.Cast(from[i].Type, to[i].Type); {
+		case to[i].Type.Kind == types.KindString && cast != nil: // the column was NULL in the sample
+			row[i], err = cast.Apply(row[i])
+		case from[i].Type.IsNumber() && to[i].Type.IsNumber(), widenType(to[i].Type, from[i].Type, "").Equal(from[i].Type):
+			row[i], err = store(row[i], from[i].Type, to[i].Type)
+		default:
+			return false
+		}
+
+		if err != nil {
 			return false
 		}
 	}
@@ -131,7 +140,7 @@ func (q *Query) widen(ctx context.Context, unfit *exec.UnfitError) *plan.Source 
 
 	fields, indexes := unfit.Source.Part(plan.ValueRole)
 	sampled := types.StructOf(fields...)
-	widened := widenNumbers(sampled, found)
+	widened := widenType(sampled, found, unfit.Source.Value.Untyped)
 	if widened.Equal(sampled) {
 		return nil
 	}
@@ -145,18 +154,22 @@ func (q *Query) widen(ctx context.Context, unfit *exec.UnfitError) *plan.Source 
 	return &wider
 }
 
-// widenNumbers returns t with room for the numbers that another type has in the same places.
-func widenNumbers(t, other types.Type) types.Type {
+// widenType returns t with room for the numbers that another type has in the same places, and with its types for untyped fields.
+func widenType(t, other types.Type, untyped format.Names) types.Type {
 	switch {
 	case t.IsNumber() && other.IsNumber():
 		t, _ = types.Common(t, other)
 	case t.Elem != nil && other.Elem != nil:
-		t.Elem = new(widenNumbers(*t.Elem, *other.Elem))
+		t.Elem = new(widenType(*t.Elem, *other.Elem, untyped))
 	case t.Kind == types.KindStruct:
 		t.Fields = slices.Clone(t.Fields)
 		for i, f := range t.Fields {
-			if j := other.FieldIndex(f.Name); j >= 0 {
-				t.Fields[i].Type = widenNumbers(f.Type, other.Fields[j].Type)
+			switch j := other.FieldIndex(f.Name); {
+			case j < 0:
+			case untyped.Has(f.Name) && f.Type.Kind == types.KindString:
+				t.Fields[i].Type = other.Fields[j].Type
+			default:
+				t.Fields[i].Type = widenType(f.Type, other.Fields[j].Type, untyped)
 			}
 		}
 	}

@@ -7,15 +7,23 @@ import (
 )
 
 // watchUnit makes an operation that turns a number into a time tell OnWarning if the number seems to have another unit.
+// A strict query fails instead, unless Postgres has the operation, and so its result is the right one.
 func (c *Compiler) watchUnit(e *check.Expr, f Func) Func {
 	what, remedy := conversionOf(e)
 	if what == "" || f == nil {
 		return f
 	}
 
+	takesMillis := e.Op == check.OpCast || e.Name == "FROM_UNIXTIME"
+
 	return func(row types.Row) any {
 		v := f(row)
-		if ms := types.FarTimeIn(v); ms != 0 && c.OnWarning != nil {
+
+		switch ms := types.FarTimeIn(v); {
+		case ms == 0:
+		case c.Strict && takesMillis:
+			return c.Fail(what, types.FarTimeWarning("it gives", ms, remedy))
+		case c.OnWarning != nil:
 			c.OnWarning(types.FarTimeWarning(what+" gives", ms, remedy))
 		}
 		return v

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/eval"
@@ -9,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/meter"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/settings"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -70,12 +72,7 @@ func (q *query) aggregatorOf(e *check.Expr) *function.Aggregator {
 		return nil
 	}
 
-	call.Limit = q.plan.Settings.Int(settings.CollectListLimit)
-	if e.Name == "COLLECT_SET" {
-		call.Limit = q.plan.Settings.Int(settings.CollectSetLimit)
-	}
-
-	call.OnWarning = q.warn
+	q.limit(call)
 	f, _ := call.Aggregator() // Resolve has tried it
 	if f.InPlace != nil && q.plan.Mode == plan.Pull {
 		f = f.InPlace
@@ -96,6 +93,34 @@ func (q *query) aggregatorOf(e *check.Expr) *function.Aggregator {
 		return q.Fail(e.Name, err)
 	}
 	return &checked
+}
+
+// limit tells an aggregate how many values it may collect. Unless the user has chosen that number, a strict query gets as many
+// as the function can hold, and fails beyond that.
+func (q *query) limit(call *function.Call) {
+	call.OnWarning = q.warn
+
+	setting, most := "", function.MaxKept
+	switch call.Name {
+	case "COLLECT_LIST":
+		setting, most = settings.CollectListLimit, math.MaxInt
+	case "COLLECT_SET":
+		setting = settings.CollectSetLimit
+	case "HISTOGRAM", "ATTR":
+	default:
+		return
+	}
+
+	if !q.plan.IsStrict() || q.plan.Settings.Has(setting) {
+		call.Limit = q.plan.Settings.Int(setting)
+		return
+	}
+
+	call.Limit = most
+	call.OnWarning = func(error) {
+		q.Fail(call.Name, sqlstate.ProgramLimitExceeded.Errorf(
+			"a group has more than %d different values; add the value to GROUP BY instead", most))
+	}
 }
 
 // partial returns an input that stands for all the rows of a state. It has the state in a column after the arguments. Repartition

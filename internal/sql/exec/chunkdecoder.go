@@ -22,8 +22,6 @@ type chunkDecoder struct {
 	// used has the columns that the query uses. A chunk keeps only these, so less memory moves between processors.
 	used           []int
 	needsOnlyValue bool
-	// times are the used columns that can have a timestamp.
-	times []int
 
 	cutoff *bounded.Cutoff // may be nil
 	// skimmer is nil unless a few columns can show that a row is not needed. It is used while most rows are not.
@@ -50,7 +48,6 @@ func (s *streamScan) newDecoder() *chunkDecoder {
 	d.reader = d.newReader(s.Read, deciding...)
 	d.reader.skipUnusedKey()
 	d.needsOnlyValue = d.reader.needsOnlyValue()
-	d.times = d.reader.timeColumns()
 	if d.needsOnlyValue && deciding != nil && len(deciding) < len(d.reader.valueIndexes) {
 		d.skimmer, _ = d.reader.values.(format.Skimmer)
 	}
@@ -130,7 +127,7 @@ func (d *chunkDecoder) decode(c *chunk) {
 // skim fills the deciding columns. If it reports true, decodeValue would too.
 func (d *chunkDecoder) skim(record *kgo.Record) bool {
 	d.clearValues()
-	if d.skimmer.Skim(record.Value, d.row) && d.farTime() == nil {
+	if d.skimmer.Skim(record.Value, d.row) && d.farTime() == nil && d.reader.checkTimeUnits(record, d.row) == nil {
 		return true
 	}
 
@@ -148,7 +145,7 @@ func (d *chunkDecoder) decodeValue(record *kgo.Record) bool {
 	d.reader.mismatch = nil
 
 	present, err := d.reader.values.Decode(d.ctx, nil, record.Value, d.row)
-	if !present || err != nil {
+	if !present || err != nil || d.reader.checkExact(record, d.row) != nil {
 		return false
 	}
 
@@ -162,11 +159,11 @@ func (d *chunkDecoder) decodeValue(record *kgo.Record) bool {
 }
 
 func (d *chunkDecoder) farTime() error {
-	if d.times == nil {
+	if d.reader.times == nil {
 		return nil
 	}
 
-	return farTimeWarning(d.reader, d.row, d.times)
+	return farTimeWarning(d.reader, d.row, d.reader.times)
 }
 
 func (d *chunkDecoder) clearValues() {

@@ -69,17 +69,26 @@ func newQuery(p *plan.Plan, env Env) (*query, error) {
 		OnError:   func(err error) { env.OnFault(Fault{q.position, FailedExpression, err}) },
 		OnWarning: q.warn,
 		Meter:     q.meter,
-		Strict:    p.Mode == plan.Pull && p.IsStrict(),
+		Strict:    p.IsStrict(),
 	}
 	return q, nil
 }
 
-// skip reports an unreadable record. It returns an error if the query must not go on without it.
-func (q *query) skip(err error, isAboutTime bool) error {
-	fault := Fault{q.position, Unreadable, err}
-	if format.IsOutage(err) || q.plan.Settings.Bool(settings.FailOnBadRecord) || isAboutTime && q.plan.Settings.Bool(settings.FailOnBadTimestamp) {
-		return fault
+// skip reports an unreadable record of a source. It returns an error if the query must not go on without it.
+func (q *query) skip(s *plan.Source, err error, isAboutTime bool) error {
+	setting := settings.FailOnBadRecord
+	if isAboutTime {
+		setting = settings.FailOnBadTimestamp
 	}
+
+	fault := Fault{q.position, Unreadable, err}
+	switch {
+	case format.IsOutage(err), q.plan.Settings.Bool(settings.FailOnBadRecord), q.plan.Settings.Bool(setting):
+		return fault
+	case q.needsValidRecords(s, setting) && (q.plan.IsStrict() || !errors.As(err, new(malformedValue))):
+		return &UnfitError{fault, s, setting}
+	}
+
 	q.OnFault(fault)
 	return nil
 }
@@ -87,7 +96,7 @@ func (q *query) skip(err error, isAboutTime bool) error {
 // drop reports a row that cannot be written or stored. It returns an error if the query must not go on without it.
 func (q *query) drop(err error) error {
 	fault := Fault{q.position, Dropped, err}
-	if q.plan.Settings.Bool(settings.FailOnBadResult) {
+	if q.plan.Fails(settings.FailOnBadResult) {
 		return fault
 	}
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/klamm/klamm/internal/sql/meter"
 	"github.com/klamm/klamm/internal/sql/types"
 	"github.com/klamm/klamm/streams"
 )
@@ -102,3 +103,6 @@ func LateFault(r streams.LateRecord) Fault {
 
 	return Fault{Position(r.RecordID), Late, errors.New(text + "; to include such rows, use a longer GRACE PERIOD")}
 }
+
+// FailLate fails the record that a topology is processing, because it is late.
+func FailLate(r streams.LateRecord) { panic(&meter.Abort{Err: LateFault(r)}) }

@@ -162,9 +162,7 @@ func (b *builder) trimmed(k Key, row types.Row) types.Row {
 				largest = i
 			}
 		}
-		row[largest] = nil
-
-		b.OnError(fmt.Errorf("a column of the join gave NULL: the joined row has more than %d bytes; "+
+		row[largest] = b.Fail("a column of the join", fmt.Errorf("the joined row has more than %d bytes; "+
 			"raise max.message.bytes of the query's internal topics, then PAUSE and RESUME it", b.Limits.StateBytes))
 	}
 	return row

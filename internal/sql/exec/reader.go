@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/current"
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -44,6 +45,11 @@ type reader struct {
 	used          []bool
 	usesMetadata  bool
 	timeOf        func(types.Row) (int64, error) // nil without a column for the time
+
+	// isExact makes a record unreadable if one of its values would change, or seems to be a time in another unit.
+	isExact bool
+	// times are the used columns that can have such a time.
+	times []int
 
 	// mismatch says how the last record differs from its columns, or is nil.
 	mismatch error
@@ -99,6 +105,12 @@ func (q *query) newReader(s *plan.Read, skimmed ...int) *reader {
 		r.changes, _ = r.values.(*format.ChangeCodec)
 	}
 	r.applyTimeUnit()
+
+	r.isExact = q.plan.IsStrict()
+	r.times = r.timeColumns()
+	if r.isExact {
+		r.refuseFarRowTimes()
+	}
 	return r
 }
 
@@ -139,7 +151,7 @@ func (r *reader) watchGuess(s *plan.Read, mode plan.Mode, registry format.Regist
 }
 
 func (r *reader) noteMismatch(part string, err error) {
-	if r.mismatch == nil {
+	if r.mismatch == nil || format.ChangesValue(err) {
 		r.mismatch = fmt.Errorf("the %s differs from the sampled ones: %w; declare the columns with CREATE STREAM", part, err)
 	}
 }
@@ -203,10 +215,12 @@ func (r *reader) decode(ctx context.Context, record *kgo.Record, k *Key, row typ
 	r.mismatch = nil
 	if record.Key != nil {
 		if r.wantsKey {
-			r.noteMismatch("key", errors.New("it is left out, because it has no column"))
+			r.noteMismatch("key", format.ErrNoColumn)
 		}
 		if err = r.keys.decodeInto(ctx, LastHeader(record.Headers, schema.KeyHeader), record.Key, k); err != nil {
 			err = keyError{fmt.Errorf("the key is not readable as %s: %w", r.Key.Format, err)}
+		} else if r.isExact && format.ChangesValue(r.mismatch) {
+			err = keyError{r.mismatch}
 		}
 	}
 	for i, index := range r.keyIndexes {
@@ -243,7 +257,23 @@ func (r *reader) decode(ctx context.Context, record *kgo.Record, k *Key, row typ
 		}
 		err = errors.Join(err, fmt.Errorf("the value is not readable as %s: %w", r.Value.Format, valueErr))
 	}
+
+	if err == nil && present {
+		err = r.checkExact(record, row)
+	}
 	return present, err
+}
+
+// checkExact returns an error if the reader isExact, and the last value has given a row something that it does not mean.
+func (r *reader) checkExact(record *kgo.Record, row types.Row) error {
+	switch {
+	case !r.isExact:
+		return nil
+	case format.ChangesValue(r.mismatch):
+		return r.mismatch
+	}
+
+	return r.checkTimeUnits(record, row)
 }
 
 // isReplaced reports whether the last record is older than a complete snapshot of its table. It may then have an earlier key of
@@ -306,8 +336,12 @@ func EventTimes(ctx context.Context, s *plan.Source, env Env) func(*kgo.Record) 
 	}
 
 	row := make(types.Row, plan.FirstColumn+len(s.Columns))
-	r := (&query{Env: env, meter: env.Meter}).newReader(&plan.Read{Source: s})
+
+	// The query itself fails for a value that is not exact, when it is that record's turn.
+	lenient := &plan.Plan{Mode: plan.Push, Settings: settings.Settings{settings.Dialect: settings.KsqlDB}}
+	r := (&query{Env: env, meter: env.Meter, plan: lenient}).newReader(&plan.Read{Source: s})
 	key := make(types.Row, len(r.keyIndexes))
+
 	return func(record *kgo.Record) int64 {
 		clear(row)
 		clear(key)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 	"github.com/klamm/klamm/serde"
@@ -55,11 +56,10 @@ func (b *builder) sink(in pipeline) {
 	s := &sink{
 		query:  b.query,
 		Source: target,
-		keys:   NewKeyCodec(target, b.Registry),
-		values: format.New(target.FormatOptions(plan.ValueRole, b.Registry)),
 		timeOf: timeOf(target),
 		row:    make(types.Row, plan.FirstColumn+len(target.Columns)),
 	}
+	s.keys, s.values = newWritingCodecs(target, b.Registry, b.plan.Settings)
 	s.keys.window = nil
 	_, s.keyIndexes = target.Part(plan.KeyRole)
 	_, s.valueIndexes = target.Part(plan.ValueRole)
@@ -96,7 +96,7 @@ func withWindowedKeys(c *streams.Context[streams.Windowed[Key], types.Row]) stre
 func (s *sink) write(c *taskContext, r *record, next handler) error {
 	if s.timeOf != nil && !r.NullValue {
 		if err := s.setTime(r); err != nil {
-			return s.skip(err, true)
+			return s.skip(s.Source, err, true)
 		}
 	}
 
@@ -111,7 +111,9 @@ func (s *sink) write(c *taskContext, r *record, next handler) error {
 	}
 
 	if s.Limits.Behind > 0 || s.Limits.Ahead > 0 && r.Time.After(s.latest) {
-		s.limitTime(r, c.Now())
+		if err := s.limitTime(r, c.Now()); err != nil {
+			return err
+		}
 	}
 	return next(r)
 }
@@ -137,6 +139,8 @@ func (s *sink) encode(ctx context.Context, r *record) (err error) {
 		if s.key, err = s.keys.Append(ctx, s.key, serde.Field{}, r.Key); err != nil {
 			return fmt.Errorf("its key does not fit the format %s: %w", s.Key.Format, err)
 		}
+	} else if s.Kind == syntax.Table && s.plan.IsStrict() {
+		return errors.New("its key is NULL, which a table cannot store; use coalesce() in GROUP BY, or a materialized view")
 	} else if s.Limits.NeedsKey {
 		return errors.New("it has no key, and the topic is compacted; filter such rows with WHERE")
 	}
@@ -164,8 +168,9 @@ func headersSize(headers []streams.Header) (size int) {
 	return size
 }
 
-// limitTime gives a result the current time if the topic would refuse its own.
-func (s *sink) limitTime(r *record, now time.Time) {
+// limitTime gives a result the current time if the topic would refuse its own. It returns an error if the query must not
+// change a result.
+func (s *sink) limitTime(r *record, now time.Time) error {
 	safe := func(limit time.Duration) time.Duration { return limit - min(limit/10, maxClockSkew) }
 	s.latest = now.Add(safe(s.Limits.Ahead))
 
@@ -176,12 +181,18 @@ func (s *sink) limitTime(r *record, now time.Time) {
 	case s.Limits.Behind > 0 && r.Time.Before(now.Add(-safe(s.Limits.Behind))):
 		config = "message.timestamp.before.max.ms"
 	default:
-		return
+		return nil
+	}
+
+	remedy := fmt.Sprintf("raise the topic's %s, then PAUSE and RESUME the query", config)
+	if s.plan.IsStrict() && s.plan.Fails(settings.FailOnBadResult) {
+		return s.drop(fmt.Errorf("topic %s would refuse the ROWTIME of a result; %s", s.Topic, remedy))
 	}
 
 	r.Time = now
-	s.warn(fmt.Errorf("a result is written with the current time as its ROWTIME, because topic %s would refuse its own; "+
-		"raise the topic's %s, then PAUSE and RESUME the query", s.Topic, config))
+	s.warn(fmt.Errorf("a result is written with the current time as its ROWTIME, because topic %s would refuse its own; %s",
+		s.Topic, remedy))
+	return nil
 }
 
 // encoded is a serde that writes the bytes which the sink has prepared.

@@ -104,12 +104,14 @@ func (s *source) Process(headers []streams.Header) error {
 
 	switch {
 	case s.err != nil:
-		return s.skip(s.err, false)
+		return s.skip(r.Source, s.err, false)
+	case isNullKey && r.Kind == syntax.Table && r.isExact:
+		return s.skip(r.Source, errNoKey, false)
 	case isNullKey && r.Kind == syntax.Table:
 		s.OnFault(Fault{s.position, Dropped, errNoKey})
 		return nil
 	case s.timeErr != nil:
-		return s.skip(s.timeErr, true)
+		return s.skip(r.Source, s.timeErr, true)
 	case s.mismatch != nil:
 		s.warn(s.mismatch)
 	}

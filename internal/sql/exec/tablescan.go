@@ -166,6 +166,7 @@ func (t *tableScan) tolerant(condition *check.Expr) func(types.Row) bool {
 		compiler = new(*compiler)
 		compiler.Strict = false
 		compiler.OnError = func(error) { hasFailed, t.isUndecided = true, true }
+		compiler.OnWarning = compiler.OnError // a strict compiler fails for some of them
 	}
 
 	holds := compiler.Compile(condition)

@@ -61,10 +61,15 @@ func Persistent(p *plan.Plan, env Env) (*streams.Builder, error) {
 
 // Reason returns why a topology has failed, without the advice and the stack that package streams adds for programs in Go.
 func Reason(err error) error {
+	bad, isAboutRecord := errors.AsType[*streams.RecordError](err)
+	if failure, ok := errors.AsType[*eval.Failure](err); ok && isAboutRecord {
+		return Fault{Position{bad.Topic, bad.Partition, bad.Offset}, FailedExpression, failure}
+	}
+
 	if abort, ok := errors.AsType[*meter.Abort](err); ok {
 		return abort.Err
 	}
-	if bad, ok := errors.AsType[*streams.RecordError](err); ok {
+	if isAboutRecord {
 		return bad.Err
 	}
 
@@ -91,6 +96,9 @@ func Configure(c *streams.Config, s settings.Settings) {
 	c.CommitInterval = time.Duration(s.Int(settings.CommitInterval)) * time.Millisecond
 	c.MaxTimeAhead = time.Duration(s.Int(settings.MaxTimeAhead)) * time.Millisecond
 	c.BacklogCommitInterval = time.Duration(s.Int(settings.BacklogCommitInterval)) * time.Millisecond
+	if s.Bool(settings.FailOnLateRow) {
+		c.OnLate = FailLate
+	}
 }
 
 // Push returns the topology of a push query, which passes its rows to each. An error of each fails the record. It ignores LIMIT.

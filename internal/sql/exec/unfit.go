@@ -10,7 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
-// UnfitError ends a query in the standard dialect at a record that is valid in its format, but gives no row.
+// UnfitError ends a query in the standard dialect at a record that gives no row.
 type UnfitError struct {
 	Fault
 	Source *plan.Source
@@ -74,25 +74,18 @@ func (p *puller) report(r *reader, d *decoded) error {
 		return nil
 	}
 
-	setting := settings.FailOnBadRecord
-	if d.isAboutTime {
-		setting = settings.FailOnBadTimestamp
-	}
-
 	// A view writes only valid keys, so any other record in its topic is none of its rows.
-	isNoRow := errors.As(fault, new(malformedValue)) || r.Materialized && !d.hasKey()
-	if p.needsValidRecords(r.Source, setting) && !isNoRow {
-		return &UnfitError{Fault{p.position, Unreadable, fault}, r.Source, setting}
+	if r.Materialized && !d.hasKey() && !p.plan.Settings.Bool(settings.FailOnBadRecord) {
+		p.OnFault(Fault{p.position, Unreadable, fault})
+		return nil
 	}
 
-	return p.skip(fault, d.isAboutTime)
+	return p.skip(r.Source, fault, d.isAboutTime)
 }
 
-// needsValidRecords reports whether the query may skip only malformed records, because the user has not decided with
-// a setting.
-func (p *puller) needsValidRecords(s *plan.Source, setting string) bool {
-	_, isSet := p.plan.Settings[setting]
-	return !isSet && (p.plan.IsStrict() || s.HasChangeEvents())
+// needsValidRecords reports whether the query may not skip a record, although the user has not said so with a setting.
+func (q *query) needsValidRecords(s *plan.Source, setting string) bool {
+	return !q.plan.Settings.Has(setting) && (q.plan.IsStrict() || s.HasChangeEvents())
 }
 
 // hasKey reports whether the record is known to belong to d.key, even if it has a fault.

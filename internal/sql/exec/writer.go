@@ -9,6 +9,7 @@ import (
 
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/plan"
+	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 	"github.com/klamm/klamm/serde"
@@ -19,11 +20,25 @@ type Writer struct {
 	source *plan.Source
 	keys   *KeyCodec
 	values format.Codec
+	// isStandard refuses the times that a reader would take for numbers in another unit.
+	isStandard bool
 }
 
-// NewWriter returns a writer for a source.
-func NewWriter(s *plan.Source, r format.Registry) *Writer {
-	return &Writer{s, NewKeyCodec(s, r), format.New(s.FormatOptions(plan.ValueRole, r))}
+// NewWriter returns a writer for a source, and for a session with some settings.
+func NewWriter(s *plan.Source, r format.Registry, current settings.Settings) *Writer {
+	w := &Writer{source: s, isStandard: current.IsStandard()}
+	w.keys, w.values = newWritingCodecs(s, r, current)
+
+	return w
+}
+
+// newWritingCodecs returns the codecs that write a source. In the standard dialect, they do not turn NULL into zero.
+func newWritingCodecs(s *plan.Source, r format.Registry, current settings.Settings) (*KeyCodec, format.Codec) {
+	key, value := s.FormatOptions(plan.KeyRole, r), s.FormatOptions(plan.ValueRole, r)
+	key.KeepsNulls = current.IsStandard()
+	value.KeepsNulls = current.IsStandard()
+
+	return &KeyCodec{format.New(key), len(key.Columns), NewWindowCutter(s.Window)}, format.New(value)
 }
 
 // Record returns the record for a row that is laid out as the source's Scope. Without ROWTIME, it has the current time.
@@ -36,6 +51,10 @@ func (w *Writer) Record(ctx context.Context, row types.Row) (_ *kgo.Record, err 
 	if w.source.Kind == syntax.Table && key.hasNull() {
 		return nil, fmt.Errorf("the primary key of %s cannot be NULL; give each of its columns a value", w.source.Noun())
 	}
+	if ms := types.FarTimeIn(value); ms != 0 && w.isStandard && !w.source.Derived {
+		return nil, types.FarTimeWarning("the row has", ms, "no query could read it back, so store it as BIGINT or TEXT")
+	}
+
 	if !w.source.Key.IsNull(key.Values) {
 		if r.Key, err = w.keys.Append(ctx, []byte{}, serde.Field{}, key); err != nil {
 			return nil, fmt.Errorf("write the key as %s: %w", w.source.Key.Format, err)

@@ -71,8 +71,8 @@ func (c *schemaCodec) fromConnect(v any, s *connect.Schema, t *types.Type) (_ an
 		if c.Format.IsProtobuf() && v == "" && t.IsExtended() { // the zero value, which stands for NULL
 			return nil, nil
 		}
-		if c.Guess != nil && c.mismatch == nil {
-			c.mismatch = scalarMismatch(v, s, t)
+		if c.Guess != nil {
+			c.mismatch = worse(c.mismatch, scalarMismatch(v, s, t))
 		}
 		return scalarFromConnect(v, s, t)
 	}
@@ -86,7 +86,7 @@ func (c *schemaCodec) structFromConnect(v *connect.Struct, s *connect.Schema, t 
 	out := make(types.Struct, len(t.Fields))
 	for i, source := range sources {
 		f := &t.Fields[i]
-		fitted := c.mismatch == nil
+		earlier := c.mismatch
 		switch {
 		case isRow && c.Positions[i] < 0:
 		case source.index >= 0:
@@ -98,7 +98,7 @@ func (c *schemaCodec) structFromConnect(v *connect.Struct, s *connect.Schema, t 
 		if err != nil {
 			return nil, inField(f.Name, err)
 		}
-		if fitted && c.mismatch != nil {
+		if c.mismatch != earlier {
 			c.mismatch = inField(f.Name, c.mismatch)
 		}
 	}

@@ -21,6 +21,8 @@ type Captured struct {
 	Required []string
 	// IsGuessed says that the events have no schema.
 	IsGuessed bool
+	// Untyped is as in Spec.
+	Untyped Names
 	// DatabaseTypes has the types below, by the names of the fields, as far as the schema shows them.
 	DatabaseTypes map[string]string
 }
@@ -129,8 +131,9 @@ func (c *Captured) setColumns(events []eventPart) error {
 	}
 
 	c.IsGuessed = true
-	inference := &Inference{Times: true, Micros: true}
-	c.Columns = folded(inference.inferObjects(rows, true).Fields)
+	inference := &Inference{Times: true, Micros: true, NotesUntyped: true}
+	c.Columns = folded(inference.inferObjects("", rows).Fields)
+	c.Untyped = inference.untyped
 	for i, column := range c.Columns {
 		if t := column.Type; len(t.Fields) == 2 && t.FieldIndex("scale") == 0 && t.FieldIndex("value") == 1 {
 			c.Columns[i].Type = types.Numeric()

@@ -140,7 +140,8 @@ func (c *ChangeCodec) readRow(row eventPart, gaps unavailable.Gaps, into types.R
 		}
 
 		if err == nil {
-			v, err = eventValues{c.TimeUnit}.convert(v, field.schema, &column.Type)
+			converter := eventValues{timeUnit: c.TimeUnit, onlyText: c.Untyped.Has(column.Name)}
+			v, err = converter.convert(v, field.schema, &column.Type)
 		}
 		if err != nil {
 			first = cmp.Or(first, inField(column.Name, err))

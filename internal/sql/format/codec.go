@@ -46,6 +46,8 @@ type Options struct {
 	Guess *Guess
 	// OnTruncation, which may be nil, is told when a declared integer drops the fraction of a JSON number.
 	OnTruncation func(error)
+	// KeepsNulls makes Append fail for a NULL that Protobuf would turn into zero.
+	KeepsNulls bool
 	// Bulk spends up to BulkBytes on decoding many records faster.
 	Bulk bool
 }

@@ -35,6 +35,8 @@ const (
 // eventValues converts the values of change events, with Debezium's logical types.
 type eventValues struct {
 	timeUnit string // see Spec.TimeUnit
+	// onlyText says that a STRING may be one for want of a type, so that it must not take other values.
+	onlyText bool
 }
 
 // convert returns a value of Connect as a value of a type. Without a schema, the type says what the value means.
@@ -87,6 +89,8 @@ func (c eventValues) scalar(v any, s *connect.Schema, t *types.Type) (any, error
 		return types.IntervalOf(0, n/types.DayMicros, n%types.DayMicros)
 	case isInt && t.Kind == types.KindBoolean && (n == 0 || n == 1): // MySQL's
 		return n == 1, nil
+	case c.onlyText && t.Kind == types.KindString:
+		return nil, fmt.Errorf("%w; drop the table, and declare it again", errUntyped)
 	case s == nil:
 		s = &connect.Schema{Type: values.TypeOf(v)}
 	}

@@ -85,8 +85,11 @@ type Inference struct {
 	Times bool
 	// Micros gives microseconds to such a TIMESTAMP.
 	Micros bool
+	// NotesUntyped sets Spec.Untyped.
+	NotesUntyped bool
 
 	fineTimes bool // see Spec.FineTimes
+	untyped   Names
 }
 
 // Infer finds the format and the type of a topic's keys or values from some of them, the latest last. It goes by what at least half
@@ -113,8 +116,8 @@ func (in Inference) Infer(ctx context.Context, samples []Sample) (Spec, types.Ty
 			return spec, t, err
 		}
 	}
-	if t := in.inferObjects(objects, true); isMost(len(objects)) && len(t.Fields) > 0 {
-		return Spec{Format: JSON, Strict: true, FineTimes: in.fineTimes}, t, nil
+	if t := in.inferObjects("", objects); isMost(len(objects)) && len(t.Fields) > 0 {
+		return Spec{Format: JSON, Strict: true, FineTimes: in.fineTimes, Untyped: in.untyped}, t, nil
 	}
 	if isMost(texts) || len(samples) == 0 {
 		return Spec{Format: Kafka, Unwrapped: true}, types.Of(types.KindString), nil
@@ -141,9 +144,13 @@ func inferRegistered(ctx context.Context, r Registry, h schema.Header) (Spec, ty
 	return spec, t, err
 }
 
-// inferJSON returns the type that reads all of some values. STRING reads any mixture.
-func (in *Inference) inferJSON(found []*jsontree.Value) types.Type {
+// inferJSON returns the type that reads all of some values in a field. STRING reads any mixture.
+func (in *Inference) inferJSON(field string, found []*jsontree.Value) types.Type {
 	found = slices.DeleteFunc(found, func(v *jsontree.Value) bool { return v.Kind == jsontree.Null })
+	if len(found) == 0 && in.NotesUntyped {
+		in.untyped.add(field)
+	}
+
 	if len(found) == 0 || slices.ContainsFunc(found, func(v *jsontree.Value) bool { return v.Kind != found[0].Kind }) {
 		return types.Of(types.KindString)
 	}
@@ -153,9 +160,9 @@ func (in *Inference) inferJSON(found []*jsontree.Value) types.Type {
 	case jsontree.Number:
 		return inferNumbers(found)
 	case jsontree.Array:
-		return types.ArrayOf(in.inferJSON(itemsOf(found)))
+		return types.ArrayOf(in.inferJSON(field, itemsOf(found)))
 	case jsontree.Object:
-		return in.inferObjects(found, false)
+		return in.inferObjects(field, found)
 	}
 
 	if in.Times && !slices.ContainsFunc(found, isNoTimestamp) {
@@ -191,7 +198,8 @@ func inferNumbers(found []*jsontree.Value) types.Type {
 	return t
 }
 
-func (in *Inference) inferObjects(found []*jsontree.Value, isRow bool) types.Type {
+// inferObjects returns the type of the objects in a field, or of whole records if that is "".
+func (in *Inference) inferObjects(field string, found []*jsontree.Value) types.Type {
 	var names []string
 	members := map[string][]*jsontree.Value{}
 	fieldNames := fieldNamesOf(found)
@@ -202,12 +210,12 @@ func (in *Inference) inferObjects(found []*jsontree.Value, isRow bool) types.Typ
 		}
 		members[name] = append(members[name], member)
 	}
-	if !isRow && (len(names) == 0 || len(names) > maxInferredFields) {
-		return types.MapOf(types.Of(types.KindString), in.inferJSON(itemsOf(found)))
+	if field != "" && (len(names) == 0 || len(names) > maxInferredFields) {
+		return types.MapOf(types.Of(types.KindString), in.inferJSON(field, itemsOf(found)))
 	}
 	t := types.StructOf()
 	for _, name := range names[:min(len(names), maxInferredFields)] {
-		t.Fields = append(t.Fields, types.Field{Name: name, Type: in.inferJSON(members[name])})
+		t.Fields = append(t.Fields, types.Field{Name: name, Type: in.inferJSON(name, members[name])})
 	}
 	return t
 }

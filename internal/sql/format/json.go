@@ -130,14 +130,12 @@ type jsonScanner struct {
 	fields int  // in the structs that were read
 
 	guess    *Guess
-	mismatch error // the first one; with declared columns, it can only be errTruncated
+	mismatch error // the first of the worst; with declared columns, it can only be errTruncated
 }
 
 // note remembers that a value differs from what a sample has suggested.
 func (s *jsonScanner) note(mismatch error) {
-	if s.mismatch == nil {
-		s.mismatch = mismatch
-	}
+	s.mismatch = worse(s.mismatch, mismatch)
 }
 
 // jsonReader reads the values of one type.
@@ -154,7 +152,9 @@ type jsonReader struct {
 	integer bool
 	// watchesFraction says that a time with more digits than its type has is a mismatch.
 	watchesFraction bool
-	byName          map[string]int
+	// isUntyped says that the values belong to a field of Spec.Untyped.
+	isUntyped bool
+	byName    map[string]int
 	// byUpperName has the fields under their names in upper case.
 	byUpperName map[string]int
 	// recent has the members of the last object, in order. The next one probably has the same.
@@ -235,6 +235,10 @@ func newJSONReader(t *types.Type, o *Options) *jsonReader {
 	}
 	for i := range t.Fields {
 		r.fields = append(r.fields, newJSONReader(&t.Fields[i].Type, o))
+		for inner := r.fields[i]; inner != nil && o.Untyped.Has(t.Fields[i].Name); inner = inner.elem {
+			inner.isUntyped = true
+		}
+
 		r.byName[t.Fields[i].Name] = i
 		r.byUpperName[strings.ToUpper(t.Fields[i].Name)] = i
 	}
@@ -261,9 +265,12 @@ func (r *jsonReader) value(s *jsonScanner) (v any) {
 			s.note(errFractionOf(r.t))
 		}
 	case kind == types.KindString:
-		if s.guess != nil {
+		if r.isUntyped {
+			s.note(errUntyped)
+		} else if s.guess != nil {
 			s.note(errConverted(describeJSON(first), r.t))
 		}
+
 		var compact bytes.Buffer
 		_ = json.Compact(&compact, s.Skip()) // the scanner reports faults
 		return compact.String()
@@ -428,11 +435,11 @@ func (r *jsonReader) members(s *jsonScanner, first int, into types.Row) {
 			continue
 		}
 
-		fitted := s.mismatch == nil
+		earlier := s.mismatch
 		into[m.target] = m.reader.value(s)
 		if s.Err != nil {
 			s.Err = inField(r.t.Fields[m.field].Name, s.Err)
-		} else if fitted && s.mismatch != nil {
+		} else if s.mismatch != earlier {
 			s.mismatch = inField(r.t.Fields[m.field].Name, s.mismatch)
 		}
 	}

@@ -20,26 +20,60 @@ type Guess struct {
 	OnMismatch func(error)
 }
 
+// ErrNoColumn is the mismatch of a key where the sample has had none.
+var ErrNoColumn = errors.New("it is left out, because it has no column")
+
 var (
 	errNewMember  = errors.New("a member that the sample lacks is left out")
 	errSameMember = errors.New("two members have the same name or differ only in case, and one is left out")
 	errRounded    = errors.New("a number has more digits than DOUBLE holds, and is rounded")
 	errFraction   = errors.New("a time has digits below a millisecond, which only a STRING keeps")
 	errTruncated  = errors.New("an integer drops the fraction of a number; declare it as DOUBLE or DECIMAL")
+	errFineTime   = errors.New("a time has digits below a microsecond, which only a STRING keeps")
+	errUntyped    = errors.New("it was NULL in the whole sample, so its column is text, which this value is not")
 	errBinary     = errors.New("bytes that are not UTF-8 are replaced")
 )
 
 // errFractionOf returns the mismatch for a time that loses digits in a type.
 func errFractionOf(t *types.Type) error {
 	if t.Micro {
-		return errors.New("a time has digits below a microsecond, which only a STRING keeps")
+		return errFineTime
 	}
 
 	return errFraction
 }
 
-func errConverted(found string, t *types.Type) error {
-	return fmt.Errorf("%s is converted to %s", found, t.Kind)
+// conversionError is the mismatch of a value that gets another type.
+type conversionError struct {
+	found string
+	to    types.Kind
+}
+
+// Error names both types.
+func (e conversionError) Error() string { return fmt.Sprintf("%s is converted to %s", e.found, e.to) }
+
+func errConverted(found string, t *types.Type) error { return conversionError{found, t.Kind} }
+
+// ChangesValue reports whether a mismatch, which may be nil, gives a column another value than its record has. A member without a
+// column does not. Neither does a value that joins the text of others, or a time that keeps as many digits as in Postgres.
+func ChangesValue(mismatch error) bool {
+	if mismatch == nil {
+		return false
+	}
+	if conversion, ok := errors.AsType[conversionError](mismatch); ok {
+		return conversion.to != types.KindString
+	}
+
+	return !errors.Is(mismatch, errNewMember) && !errors.Is(mismatch, ErrNoColumn) && !errors.Is(mismatch, errFineTime)
+}
+
+// worse returns the first of two mismatches, unless only the second ChangesValue. Either may be nil.
+func worse(first, second error) error {
+	if first == nil || ChangesValue(second) && !ChangesValue(first) {
+		return second
+	}
+
+	return first
 }
 
 // report may be called on nil, which is for declared columns.

@@ -156,6 +156,8 @@ func (c *schemaCodec) Append(ctx context.Context, dst []byte, row types.Row) ([]
 	if err := c.prepare(ctx); err != nil {
 		return nil, err
 	}
+
+	first := len(dst)
 	if c.Format.UsesRegistry() {
 		dst = HeaderOf(c.writer.id).Append(dst)
 	}
@@ -166,12 +168,17 @@ func (c *schemaCodec) Append(ctx context.Context, dst []byte, row types.Row) ([]
 	if err != nil {
 		return nil, err
 	}
+
 	start := len(dst)
 	if dst, err = c.writer.payloads.Append(dst, c.writer.schema, v); err == nil && c.Format == ProtobufNoSR {
 		dst = slices.Delete(dst, start, start+1) // the index of the message
 	}
 	if err != nil && c.lacksRequiredColumn() {
 		return nil, &SubjectError{c.Subject(), err}
+	}
+
+	if err == nil && c.KeepsNulls && c.Format.IsProtobuf() {
+		err = c.checkNulls(ctx, row, dst[first:])
 	}
 	return dst, err
 }

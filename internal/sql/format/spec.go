@@ -85,6 +85,8 @@ type Spec struct {
 	// Strict makes a JSON number with a fraction unreadable as an integer. Inferred types need that, since a sample may have had none.
 	// It also lets a member in any case fill a field, whose name is only the first spelling in the sample.
 	Strict bool `json:"strict,omitempty"`
+	// Untyped has the inferred fields that were NULL in the whole sample. They are STRING for want of a type, and hold only text.
+	Untyped Names `json:"untyped,omitempty"`
 	// Lossless lets JSON hold every value of every type, as the result of a materialized view needs.
 	Lossless bool `json:"lossless,omitempty"`
 	// FineTimes says that the sample had times with digits below a millisecond, which an inferred TIMESTAMP loses. The
@@ -105,6 +107,7 @@ func (s Spec) asDeclared() Spec {
 
 	s.KeepsUnits = false
 	s.ReaderID = 0
+	s.Untyped = ""
 	return s
 }
 

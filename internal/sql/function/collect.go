@@ -16,11 +16,12 @@ const (
 )
 
 func defineCollectors(s section) {
-	s.add("COLLECT_LIST", "Returns the values in the order of their arrival, including NULL. It keeps the first 1,000, or as many as "+
-		"ksql.functions.collect_list.limit says, and warns of others.", aggregate("value T -> ARRAY<T>", collectList))
-	s.add("COLLECT_SET", "Returns the different values in the order of their arrival, including NULL. It keeps the first 1,000, or as many as "+
-		"ksql.functions.collect_set.limit says, and warns of others.", aggregate("value T -> ARRAY<T>", collectSet))
-	s.add("HISTOGRAM", "Counts how often each value occurs. It keeps the first 1,000 different values, and warns of others.",
+	s.add("COLLECT_LIST", "Returns the values in the order of their arrival, including NULL. ksqlDB's dialect keeps the "+
+		"first 1,000, or as many as ksql.functions.collect_list.limit says, and warns of others.", aggregate("value T -> ARRAY<T>", collectList))
+	s.add("COLLECT_SET", "Returns the different values in the order of their arrival, including NULL. ksqlDB's dialect "+
+		"keeps the first 1,000, or as many as ksql.functions.collect_set.limit says, and warns of others.", aggregate("value T -> ARRAY<T>", collectSet))
+	s.add("HISTOGRAM", "Counts how often each value occurs. ksqlDB's dialect keeps the first 1,000 different "+
+		"values, and warns of others.",
 		aggregate("value STRING -> MAP<STRING, BIGINT>", histogram))
 	s.add("ATTR", "Returns the value if all rows have the same one, and otherwise NULL.", aggregate("value T -> T", attr))
 	s.add("TOPK", "Returns the k highest values, from the highest down. With other columns, it returns structs with the value in "+
@@ -183,7 +184,7 @@ func counter(c *Call, limit int, result func(types.Map) any) *Aggregator {
 }
 
 func histogram(c *Call) (*Aggregator, error) {
-	return counter(c, DefaultCollectLimit, func(counts types.Map) any { return append(types.Map{}, counts...) }), nil
+	return counter(c, cmp.Or(c.Limit, DefaultCollectLimit), func(counts types.Map) any { return append(types.Map{}, counts...) }), nil
 }
 
 func attr(c *Call) (*Aggregator, error) {

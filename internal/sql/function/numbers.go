@@ -72,7 +72,14 @@ func Negate(v any) any {
 	return v.(types.Decimal).Neg()
 }
 
-func sign(x any) int32 { return int32(types.Compare(x, int32(0))) }
+// sign returns 0 for NaN, as Postgres and Java do.
+func sign(x any) int32 {
+	if f, _ := x.(float64); math.IsNaN(f) {
+		return 0
+	}
+
+	return int32(types.Compare(x, int32(0)))
+}
 
 func radians(degrees float64) float64 { return degrees * (math.Pi / 180) }
 

@@ -74,8 +74,9 @@ type Circuit struct {
 	sawFarTime bool
 
 	// adoptions derive the parts of the state that release 0.6 does not keep. hasStepped says that this is done.
-	adoptions  []func()
-	hasStepped bool
+	adoptions   []func()
+	hasStepped  bool
+	usesDoubles bool
 }
 
 // head is what a circuit remembers besides rows.
@@ -88,6 +89,8 @@ type head struct {
 	Skipped   int64 `json:"skipped,omitempty"`
 	Differing int64 `json:"differing,omitempty"`
 	FarTimes  int64 `json:"farTimes,omitempty"`
+	// SortsNaNLast says that the state has no NaN in another order. A release with that order drops the field.
+	SortsNaNLast bool `json:"sortsNaNLast,omitempty"`
 }
 
 // consumer takes a change. It must not change the row, and may keep only its values.
@@ -110,7 +113,7 @@ func New(ctx context.Context, p *plan.Plan, env Env) (*Circuit, error) {
 		return nil, fmt.Errorf("the view has version %d, and this server knows only %d; upgrade it", p.View.Version, Version)
 	}
 
-	c := &Circuit{env: env, ctx: ctx, shared: map[int]*flow{}}
+	c := &Circuit{env: env, ctx: ctx, shared: map[int]*flow{}, usesDoubles: usesDoubles(p)}
 	if text := env.State.Get(prefixOf(0, headPart)); text != nil {
 		if err := json.Unmarshal(text, &c.stored); err != nil {
 			return nil, err
@@ -194,6 +197,8 @@ func (c *Circuit) Cut() materialize.Faults {
 // adoptState brings a stored state in line with this release and this plan. It is a part of the first step, so that a crash
 // undoes it together with the mark.
 func (c *Circuit) adoptState() {
+	c.checkOrderOfNaN()
+
 	if c.env.State.Mark() != derivedMark {
 		for _, adopt := range c.adoptions {
 			adopt()

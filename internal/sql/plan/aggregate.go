@@ -101,7 +101,7 @@ func (p *Planner) aggregate(r relation, s *syntax.Select, l *selection) (_ relat
 		out.keys = append(out.keys, keyOf(e.At(i)))
 	}
 	if s.Window != nil {
-		err = out.setWindow(*s.Window)
+		err = p.setWindow(&out, *s.Window)
 	}
 	if err != nil || p.mode != Pull {
 		op.Having = l.having
@@ -199,7 +199,7 @@ func (p *Planner) checkAggregate(e *check.Expr, input *Step, width int) error {
 }
 
 // setWindow gives an aggregation its window, with ksqlDB's defaults written out.
-func (r *relation) setWindow(w syntax.Window) error {
+func (p *Planner) setWindow(r *relation, w syntax.Window) error {
 	op := r.Op.(*Aggregate)
 	op.Window = &w
 	if w.Kind == syntax.Counting {
@@ -212,6 +212,13 @@ func (r *relation) setWindow(w syntax.Window) error {
 			w.Grace = new(time.Duration)
 		} else if w.Retention > 0 {
 			*w.Grace = min(*w.Grace, max(w.Retention-w.Size, 0))
+		}
+
+		p.hasDefaultGrace = true
+		if *w.Grace == 0 {
+			if err := p.requireGrace(w.Pos, closesAtOnce); err != nil {
+				return err
+			}
 		}
 	}
 	if w.Retention > 0 && w.Retention < w.Size+*w.Grace {

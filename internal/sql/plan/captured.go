@@ -60,6 +60,7 @@ func (p *Planner) Capture(s *Source) error {
 			"for the database's types, list the columns, or set the converter's schemas.enable=true", s.Topic)
 	}
 
+	s.Value.Untyped = table.Untyped
 	for _, f := range table.Columns {
 		s.Columns = append(s.Columns, Column{Field: f})
 	}

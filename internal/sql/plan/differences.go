@@ -3,45 +3,35 @@ package plan
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/klamm/klamm/internal/sql/check"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
-	"github.com/klamm/klamm/internal/sql/types"
 )
 
 // ViewAdvice ends the messages about what CREATE TABLE AS cannot do.
 const ViewAdvice = "for a result that always equals its SELECT, use CREATE MATERIALIZED VIEW"
 
-// warnAboutDifferences says how the table of a persistent query in the standard dialect will differ from its SELECT.
-func (p *Planner) warnAboutDifferences(plan *Plan) {
+// checkEqualsSelect refuses a persistent query in the standard dialect whose table would keep rows that its SELECT drops as time
+// passes. A join with a table has a meaning of its own there, so it only gets a warning.
+func (p *Planner) checkEqualsSelect(plan *Plan) (err error) {
 	if !p.Standard || !plan.Root.Table {
-		return
-	}
-
-	var differences []string
-	add := func(applies bool, difference string) {
-		if applies && !slices.Contains(differences, difference) {
-			differences = append(differences, difference)
-		}
+		return nil
 	}
 
 	plan.Root.Walk(func(s *Step) {
-		add(slices.ContainsFunc(s.Exprs(), readsClock), "now() is read only when a row arrives, so rows never expire")
+		if condition, _ := conditionsOf(s); condition != nil && readsClock(condition) {
+			err = sqlstate.FeatureNotSupported.Errorf(
+				"a condition reads the clock only when a row arrives, so the table's rows would never expire; %s", ViewAdvice)
+		}
 
-		switch op := s.Op.(type) {
-		case *KeyJoin:
-			add(!s.Table && op.Within == nil, "a row of the stream is joined once, and ignores later changes of the table")
-		case *Aggregate:
-			losesNull := plan.Sink.Key.IsNull(make(types.Row, len(plan.keys))) && len(columnsOf(op.GroupBy...)) > 0
-			add(losesNull && op.Window == nil, "rows with NULL in GROUP BY are dropped")
+		if op, isJoin := s.Op.(*KeyJoin); isJoin && !s.Table && op.Within == nil {
+			p.Warnf("a row of the stream is joined with the table as of its own time, and ignores later changes; %s", ViewAdvice)
 		}
 	})
 
-	if differences != nil {
-		p.Warnf("the table can differ from its SELECT: %s; %s", strings.Join(differences, "; "), ViewAdvice)
-	}
+	return err
 }
 
 // readsClock reports whether an expression uses the current time.

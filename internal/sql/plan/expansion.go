@@ -14,9 +14,14 @@ type Expansion struct {
 	Resolve func(syntax.Name) (source *Source, partitions int32, err error)
 }
 
-// IsStrict reports whether a pull query ends at a failed expression or an unfit record. A plain view does in every
-// dialect, so that it never has other rows for another reader.
-func (p *Plan) IsStrict() bool { return p.Settings.IsStandard() || p.expandsView }
+// IsStrict reports whether a query ends where it would otherwise lose or change a value. A pull query on a plain view does in
+// every dialect, so that the view never has other rows for another reader.
+func (p *Plan) IsStrict() bool { return p.Settings.IsStandard() || p.Mode == Pull && p.expandsView }
+
+// Fails returns the value of a setting such as settings.FailOnBadRecord. It is true in a strict plan that does not have it.
+func (p *Plan) Fails(setting string) bool {
+	return p.Settings.Bool(setting) || p.IsStrict() && !p.Settings.Has(setting)
+}
 
 // expand plans a plain view in a pull query.
 func (p *Planner) expand(source *Source, pos syntax.Pos) (relation, error) {

@@ -90,6 +90,15 @@ func (p *Planner) join(left, right relation, j *syntax.Join, isOnly bool) (out r
 	if err := checkJoin(left, right, j, pairs, rest); err != nil {
 		return out, err
 	}
+	if j.Within != nil && j.Within.Grace == nil {
+		p.hasDefaultGrace = true
+	}
+	if j.Within != nil && j.Within.Grace == nil && j.Kind != syntax.InnerJoin {
+		if err := p.requireGrace(j.Pos, "this outer join would emit a row before its match can arrive"); err != nil {
+			return out, err
+		}
+	}
+
 	pairs = inKeyOrder(pairs, left, right)
 	leftKeys, rightKeys := sides(pairs)
 	if right.Table && !right.hasKey(rightKeys) {

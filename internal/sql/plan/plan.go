@@ -43,6 +43,7 @@ type Plan struct {
 
 	keys        []types.Field // the key columns of a persistent query, until it has a Sink
 	expandsView bool
+	ordersJSON  bool
 }
 
 // UnmarshalJSON reads a stored plan. One that names no dialect is in ksqlDB's, and gets that as a setting.

@@ -9,6 +9,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/settings"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -45,12 +46,14 @@ type state struct {
 	ids         int
 	isInView    bool // the current query is part of a plain view
 	expandsView bool // some query was
+	ordersJSON  bool // some ORDER BY has a value with JSON
 
 	// These are about all the queries that were merged into one that keeps running.
-	groupsLater   bool // one around the current query has GROUP BY
-	isPartitioned bool // one has PARTITION BY
-	window        *syntax.Window
-	unbounded     *check.Expr // the window function of a Top that no WHERE has completed yet
+	groupsLater     bool // one around the current query has GROUP BY
+	isPartitioned   bool // one has PARTITION BY
+	hasDefaultGrace bool // one has a window or a join of streams without GRACE PERIOD
+	window          *syntax.Window
+	unbounded       *check.Expr // the window function of a Top that no WHERE has completed yet
 }
 
 // relation is a step, with what the planner knows about its rows.
@@ -120,12 +123,15 @@ func (p *Planner) plan(s *syntax.Select, mode Mode) (*Plan, error) {
 		return nil, err
 	}
 	plan.Root = r.Step
+	plan.ordersJSON = p.ordersJSON || sortsJSON(plan.Root)
 	plan.setVersion()
 	if mode != Pull {
 		p.markUsed(plan.Root, nil)
+		p.stopAtLateRows(plan)
 		p.warnAbout(plan)
+		err = p.checkRetractions(plan)
 	}
-	return plan, nil
+	return plan, err
 }
 
 // rows plans a query up to the step that computes its columns. The selection has their expressions.
@@ -217,16 +223,30 @@ func (p *Planner) warnAbout(plan *Plan) {
 
 	plan.Root.Walk(func(s *Step) {
 		if read, ok := s.Op.(*Read); ok && read.Source.Inferred && plan.Mode == Persistent {
-			p.Warnf("the columns of %s come from a sample, and the query keeps them; it reports later records that do "+
-				"not fit in its status and in the processing log; to choose the columns, declare them with "+
+			p.Warnf("the columns of %s come from a sample, and the query keeps them; to choose the columns, declare them with "+
 				"CREATE STREAM", read.Source.Noun())
 		}
+	})
+}
+
+// checkRetractions refuses a plan that cannot take back the rows of a table. ksqlDB's dialect only warns.
+func (p *Planner) checkRetractions(plan *Plan) (err error) {
+	const problem = "a function such as RANDOM or UNIX_TIMESTAMP gives another value when a row of the table changes, " +
+		"so the old row cannot be taken back; compute the value in a table of its own first"
+
+	plan.Root.Walk(func(s *Step) {
 		takesRowsBack := (Is[*Filter](s) || Is[*Aggregate](s)) && s.Inputs[0].Table
-		if takesRowsBack && slices.ContainsFunc(s.Exprs(), dependsOnMoment) {
-			p.Warnf("a function such as RANDOM or UNIX_TIMESTAMP gives another value when a row of the table changes, " +
-				"so the old row cannot be taken back; compute the value in a table of its own first")
+
+		switch {
+		case !takesRowsBack || !slices.ContainsFunc(s.Exprs(), dependsOnMoment):
+		case p.Standard:
+			err = sqlstate.FeatureNotSupported.Errorf(problem)
+		default:
+			p.Warnf(problem)
 		}
 	})
+
+	return err
 }
 
 // WarnAboutTimes warns if a plan uses inferred times that lose digits. Call it for a pull query once that is optimized,

@@ -16,6 +16,7 @@ var (
 		"taken back by another condition than the one that added them")
 	errNoVersions   = errors.New("its join has a grace period, but that state lacks the earlier rows of the table")
 	errOtherInner   = errors.New("it changes the rows that it ranks, or a query of UNION ALL")
+	errMixedTable   = errors.New("it would apply to new records only, so the table would mix the results of two queries")
 	errOtherColumns = errors.New("its source has other columns or formats than the rows in that state")
 )
 
@@ -51,11 +52,15 @@ func (p *Plan) Replace(old *Plan) (warning string, err error) {
 		p.setVersion()
 	}
 
-	if p.Root.Table && !slices.Equal(computationOf(p.Root), computationOf(old.Root)) {
-		warning = "the replacement applies to new records only, so the table keeps results of the old query; " +
-			"to compute all rows again, drop it with DELETE TOPIC and create it again"
+	switch {
+	case !p.Root.Table || slices.Equal(computationOf(p.Root), computationOf(old.Root)):
+		return "", nil
+	case p.Settings.IsStandard():
+		return "", errMixedTable
 	}
-	return warning, nil
+
+	return "the replacement applies to new records only, so the table keeps results of the old query; " +
+		"to compute all rows again, drop it with DELETE TOPIC and create it again", nil
 }
 
 // inheritJoins gives each join the stores that it has in the old plan, whose planner may not have known AsOf.

@@ -333,6 +333,8 @@ func (p *Planner) addOrder(l *selection, o syntax.Order, distinct bool) error {
 		return o.Expr.Source().Pos.Failf(sqlstate.UndefinedFunction,
 			"maps have no order, so ORDER BY cannot use %s; use one of its values", e.Expr)
 	}
+
+	p.ordersJSON = p.ordersJSON || l.items[index].Type.Has(types.KindJSON)
 	l.order = append(l.order, Order{index, o.Descending, o.NullsFirst})
 	return nil
 }

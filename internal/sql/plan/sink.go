@@ -65,8 +65,7 @@ func (p *Planner) CreateAs(s *syntax.CreateSource) (*Plan, TopicSpec, error) {
 		return nil, TopicSpec{}, p.suggestView(s, err)
 	}
 
-	p.warnAboutDifferences(plan)
-	return plan, topic, plan.checkLoop()
+	return plan, topic, cmp.Or(p.checkEqualsSelect(plan), plan.CheckOrders(), plan.checkLoop())
 }
 
 // Kind returns what the result of a query is.
@@ -155,7 +154,7 @@ func (p *Planner) InsertInto(s *syntax.Insert, target *Source) (*Plan, error) {
 	}
 	plan.Sink = target
 	plan.setVersion()
-	return plan, plan.checkLoop()
+	return plan, cmp.Or(plan.CheckOrders(), plan.checkLoop())
 }
 
 // Describe returns columns as a statement declares them.

@@ -30,6 +30,8 @@ type Source struct {
 	Inferred bool `json:"inferred,omitempty"`
 	// Materialized marks the table of a materialized view.
 	Materialized bool `json:"materialized,omitempty"`
+	// Accepted has the offsets below which a table may lack records, because a user has accepted that loss.
+	Accepted Offsets `json:"accepted,omitempty"`
 	// Empty marks an inferred topic that had neither values nor a schema.
 	Empty bool `json:"-"`
 	// Expansion is set for a plain view, which has only a name and columns besides. No plan contains such a source.
@@ -171,6 +173,19 @@ func (s *Source) FormatOptions(role Role, r format.Registry) format.Options {
 		}
 	}
 	return o
+}
+
+// WithoutChecks returns a copy without what only decides whether a query fails, so that two sources with the same rows are equal.
+// The source may be nil.
+func (s *Source) WithoutChecks() *Source {
+	if s == nil {
+		return nil
+	}
+
+	plain := *s
+	plain.Accepted = nil
+	plain.Value.Untyped = ""
+	return &plain
 }
 
 // HasChangeEvents reports whether the records are change events of Debezium, instead of rows.

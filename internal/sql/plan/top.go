@@ -84,7 +84,7 @@ func (p *Planner) top(r relation, s *syntax.Select, l *selection) (_ relation, e
 	}
 
 	if l.bounds != nil {
-		if err := op.setWindow(s, l); err != nil {
+		if err := p.setTopWindow(op, s, l); err != nil {
 			return r, err
 		}
 	}
@@ -127,8 +127,8 @@ func (t *Top) follow(groups *Aggregate) {
 	}
 }
 
-// setWindow sets Window and Bounds for a query with WINDOW and without groups.
-func (t *Top) setWindow(s *syntax.Select, l *selection) error {
+// setTopWindow sets Window and Bounds for a query with WINDOW and without groups.
+func (p *Planner) setTopWindow(t *Top, s *syntax.Select, l *selection) error {
 	w := *s.Window
 	bounds := map[int]int{}
 	for i, key := range t.PartitionBy {
@@ -147,6 +147,9 @@ func (t *Top) setWindow(s *syntax.Select, l *selection) error {
 	case t.OrderBy == nil || len(bounds) == 0:
 		return w.Pos.Errorf("EMIT FINAL ranks the rows of each window; write OVER (PARTITION BY WINDOWSTART ORDER BY …)")
 	case w.Grace == nil:
+		if err := p.requireGrace(w.Pos, closesAtOnce); err != nil {
+			return err
+		}
 		w.Grace = new(time.Duration)
 	}
 

@@ -32,6 +32,8 @@ const (
 	FailOnBadTimestamp    = "ksql.timestamp.throw.on.invalid"
 	FailOnBadResult       = "ksql.fail.on.production.error"
 	SkipDeletedRecords    = "klamm.skip.deleted.records"
+	FailOnLateRow         = "klamm.fail.on.late.row"
+	FailOnStaleRows       = "klamm.fail.on.stale.rows"
 	MaxTimeAhead          = "klamm.max.time.ahead.ms"
 	Repartition           = "klamm.repartition"
 	TableScans            = "ksql.query.pull.table.scan.enabled"
@@ -63,9 +65,12 @@ type Key struct {
 
 // Keys returns all settings.
 func Keys() []Key {
+	const trueInStandard = " In the standard dialect, the default is true."
+
 	flag := []string{"true", "false"}
 	return []Key{
-		{Name: OffsetReset, Default: "latest", Values: []string{"earliest", "latest"}, Doc: "Where a push or persistent query starts."},
+		{Name: OffsetReset, Default: "latest", Values: []string{"earliest", "latest"},
+			Doc: "Where a push or persistent query starts. In the standard dialect, the default of CREATE … AS is earliest."},
 		{Name: Guarantee, Default: "exactly_once_v2", Values: []string{"exactly_once_v2", "exactly_once", "at_least_once"},
 			Doc: "Whether a persistent query uses transactions."},
 		{Name: CommitInterval, Default: "100", Lowest: 1, Highest: 30_000, Doc: "How often a persistent query commits its results."},
@@ -80,15 +85,22 @@ func Keys() []Key {
 		{Name: ValueFormat, Doc: "The format of values, if a statement names none."},
 		{Name: WrapSingleValues, Default: "true", Values: flag, Doc: "The default of WRAP_SINGLE_VALUE."},
 		{Name: TopicPrefix, Doc: "What the topic of a new stream or table begins with, unless the statement names it."},
-		{Name: CollectListLimit, Default: "1000", Lowest: 1, Highest: 1_000_000, Doc: "The most values in a COLLECT_LIST."},
-		{Name: CollectSetLimit, Default: "1000", Lowest: 1, Highest: 100_000, Doc: "The most values in a COLLECT_SET."},
-		{Name: FailOnBadRecord, Default: "false", Values: flag, Doc: "Whether an unreadable record fails the query, instead of being skipped."},
+		{Name: CollectListLimit, Default: "1000", Lowest: 1, Highest: 1_000_000,
+			Doc: "The most values in a COLLECT_LIST. Unless it is set, the standard dialect keeps all or fails."},
+		{Name: CollectSetLimit, Default: "1000", Lowest: 1, Highest: 100_000,
+			Doc: "The most values in a COLLECT_SET. Unless it is set, the standard dialect keeps all or fails."},
+		{Name: FailOnBadRecord, Default: "false", Values: flag,
+			Doc: "Whether an unreadable record fails the query, instead of being skipped." + trueInStandard},
 		{Name: FailOnBadTimestamp, Default: "false", Values: flag,
-			Doc: "Whether a record without a valid time in its TIMESTAMP column fails the query, instead of being skipped."},
+			Doc: "Whether a record without a valid time in its TIMESTAMP column fails the query." + trueInStandard},
 		{Name: FailOnBadResult, Default: "false", Values: flag, Since: "0.5",
-			Doc: "Whether a row that cannot be written or stored fails a persistent query, instead of being dropped."},
+			Doc: "Whether a row that cannot be written or stored fails a persistent query." + trueInStandard},
 		{Name: SkipDeletedRecords, Default: "false", Values: flag, Since: "0.8",
 			Doc: "Whether a persistent query continues when records were deleted before it read them, instead of stopping."},
+		{Name: FailOnLateRow, Default: "false", Values: flag, Since: "0.8",
+			Doc: "Whether a late row fails the query. In the standard dialect, the default is true without GRACE PERIOD."},
+		{Name: FailOnStaleRows, Default: "true", Values: flag, Since: "0.8",
+			Doc: "Whether a query fails if a view or a connector below it has failed, instead of reading their last rows."},
 		{Name: MaxTimeAhead, Default: "3600000", Highest: 1 << 42, Since: "0.5",
 			Doc: "How far ahead of the wall clock a row may move a query's time. 0 means no limit, as in a push query " +
 				"that does not set it."},
@@ -214,6 +226,12 @@ func (s Settings) Int(name string) int {
 
 // Bool is String for true or false.
 func (s Settings) Bool(name string) bool { return s.String(name) == "true" }
+
+// Has reports whether somebody has chosen a value.
+func (s Settings) Has(name string) bool {
+	_, has := s[name]
+	return has
+}
 
 // IsStandard reports whether statements are in the standard dialect.
 func (s Settings) IsStandard() bool { return s[Dialect] != KsqlDB }

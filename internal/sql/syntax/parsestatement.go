@@ -175,7 +175,7 @@ func (p *parser) alter() Statement {
 	if kind == "SYSTEM" {
 		return p.set("ALTER SYSTEM")
 	}
-	if kind.IsView() || p.endsWithRename() {
+	if kind.IsView() || p.endsWithRename() || p.endsWithSkipErrors() {
 		return p.alterView(kind)
 	}
 

@@ -105,6 +105,12 @@ func (p *parser) endsWithRename() bool {
 	return last[0].upper == "RENAME" && last[1].upper == "TO"
 }
 
+// endsWithSkipErrors reports whether the statement ends with SKIP ERRORS.
+func (p *parser) endsWithSkipErrors() bool {
+	last := p.tokens[max(len(p.tokens)-3, 0):]
+	return last[0].upper == "SKIP" && last[1].upper == "ERRORS"
+}
+
 // alterView reads what follows the kind in ALTER … RENAME TO, REBUILD or SKIP ERRORS. As in Postgres, the kind can be TABLE
 // for a view, so it reads all names as the statements about views do.
 func (p *parser) alterView(kind SourceKind) Statement {
@@ -114,8 +120,8 @@ func (p *parser) alterView(kind SourceKind) Statement {
 	if kind == MaterializedView && !s.IfExists && p.accept("REBUILD") {
 		return &Rebuild{Name: s.Name}
 	}
-	if kind == MaterializedView && !s.IfExists && p.acceptClause("SKIP", "ERRORS") {
-		return &SkipErrors{Name: s.Name}
+	if (kind == MaterializedView || kind == Table) && !s.IfExists && p.acceptClause("SKIP", "ERRORS") {
+		return &SkipErrors{Kind: kind, Name: s.Name}
 	}
 
 	p.expect("RENAME", "TO")

@@ -181,9 +181,10 @@ type Rebuild struct {
 	Name Name
 }
 
-// SkipErrors is ALTER MATERIALIZED VIEW … SKIP ERRORS.
+// SkipErrors is ALTER MATERIALIZED VIEW or ALTER TABLE with SKIP ERRORS.
 type SkipErrors struct {
 	isStatement
+	Kind SourceKind
 	Name Name
 }
 

@@ -20,6 +20,9 @@ func IsFarTime(ms int64) bool {
 	return ms >= afterYear9999 || ms >= firstSeconds && ms <= lastSeconds && ms%minute != 0
 }
 
+// IsFarDate reports whether a date is after the year 9999, as one is whose number counts seconds instead of days.
+func IsFarDate(d Date) bool { return d > 0 && IsFarTime(int64(d)*DayMillis) }
+
 // FarTimeIn returns the milliseconds of the first timestamp in a value that IsFarTime, or 0.
 func FarTimeIn(v any) (ms int64) {
 	switch v := v.(type) {

@@ -120,7 +120,7 @@ func appendOrderedInt(dst []byte, n int64) []byte {
 func appendOrderedFloat(dst []byte, f float64) []byte {
 	switch {
 	case math.IsNaN(f):
-		return append(dst, orderedNegative-1)
+		return append(dst, orderedPositive)
 	case f < 0:
 		return invert(appendOrderedFloat(dst, -f), len(dst))
 	}

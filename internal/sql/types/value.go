@@ -96,7 +96,7 @@ func Compare(a, b any) int {
 		return compareNumbers(a, b)
 	case float64:
 		if b, ok := b.(float64); ok {
-			return cmp.Compare(a, b)
+			return compareFloats(a, b)
 		}
 		return compareNumbers(a, b)
 	case int32, Decimal:
@@ -129,6 +129,9 @@ func compareBools(a, b bool) int {
 	return -1
 }
 
+// compareFloats puts NaN after all numbers, as Postgres and Java do. cmp.Compare puts it first, and so last in reverse.
+func compareFloats(a, b float64) int { return cmp.Compare(-b, -a) }
+
 func compareNumbers(a, b any) int {
 	x, aIsInt := Int(a)
 	y, bIsInt := Int(b)
@@ -138,7 +141,7 @@ func compareNumbers(a, b any) int {
 	_, aIsFloat := a.(float64)
 	_, bIsFloat := b.(float64)
 	if aIsFloat || bIsFloat {
-		return cmp.Compare(Float(a), Float(b))
+		return compareFloats(Float(a), Float(b))
 	}
 	return exact(a).Compare(exact(b))
 }
