@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/streams"
-	"github.com/klamm/klamm/streams/streamstest"
 )
 
 type (
@@ -67,10 +66,8 @@ func TestAProcessorWithATableNeedsItsPartitions(t *testing.T) {
 	nothing := func(*textContext, textRecord) string { return "" }
 	b := streams.NewBuilder()
 	answering(streams.SelectKey(from(b, "in"), concat), nothing, streams.Tables(table(b, "t")))
-	got := streamstest.New(t, b, streamstest.Options{}).Warnings()
-	if len(got) != 1 || !strings.Contains(got[0], "call Repartition") {
-		t.Errorf("got the warnings %q", got)
-	}
+	_, err := streams.New(b, streams.Config{ApplicationID: "app", Brokers: []string{"localhost:9092"}})
+	expectError(t, err, "call Repartition")
 
 	c := startCluster(t)
 	b = streams.NewBuilder()

@@ -82,30 +82,25 @@ func TestALostChangelogEndsTheApplication(t *testing.T) {
 	}
 }
 
-func TestLostOffsetsAndOutputsAreReported(t *testing.T) {
-	deleteGroup := func(b *bubble) {
+func TestLostOffsetsOfAnApplicationWithoutStateAreReported(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		copying := func() *streams.Builder {
+			builder := streams.NewBuilder()
+			from(builder, "in").To("out")
+			return builder
+		}
+
+		b.write("in", 0, "a", "a")
+		for range 2 {
+			b.must(b.runToEnd(copying()))
+			b.expectNoWarnings()
+		}
+
 		_, err := b.admin.DeleteGroup(b.Context(), "app")
 		b.must(err)
-	}
-
-	for event, change := range map[string]func(*bubble){
-		"streams_offsets_missing": deleteGroup,
-		"streams_output_deleted":  func(b *bubble) { b.deleteTopic("out") },
-	} {
-		t.Run(event, func(t *testing.T) {
-			inBubble(t, func(b *bubble) {
-				b.write("in", 0, "a", "a")
-				for range 2 {
-					b.must(b.runToEnd(counting()))
-					b.expectNoWarnings()
-				}
-
-				change(b)
-				b.start(counting())
-				b.awaitWarning(event, "")
-			})
-		})
-	}
+		b.start(copying())
+		b.awaitWarning("streams_offsets_missing", "")
+	})
 }
 
 func TestOffsetsThatAreLostWithAllStateAreReported(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/testing/testclient"
 	"github.com/klamm/klamm/streams"
@@ -139,6 +140,23 @@ func TestStateThatDoesNotFitItsOffsetsStopsUntilItIsAccepted(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestADeletedOutputStopsUntilItsLossIsAccepted(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		b.write("in", 0, "a")
+		b.write("in", 1, "b")
+		b.must(b.runToEnd(counting()))
+
+		b.deleteTopic("out")
+		b.cluster.CreateTopic(b, "out", 1, 1)
+		b.output = b.cluster.Client(b, kgo.ConsumeTopics("out"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		b.stopAndAccept(counting, "topic out: it was deleted or replaced")
+
+		b.write("in", 0, "a")
+		b.must(b.runToEnd(counting()))
+		b.expect("a2")
+	})
 }
 
 func TestANewStoreStopsUntilItMayStartEmpty(t *testing.T) {

@@ -44,8 +44,7 @@ func TestOffsetsMayNameTheIDsThatTopicsWereMirroredFrom(t *testing.T) {
 
 				if !listed {
 					testclient.MakeOffsetsForeign(b, b.admin, "app")
-					b.start(counting())
-					b.awaitWarning("streams_output_deleted", "")
+					b.stopAndAccept(counting, "topic out: it was deleted or replaced")
 					return
 				}
 

@@ -139,7 +139,8 @@ func TestRangeFindsAllTimesAndNumbers(t *testing.T) {
 	times := []time.Time{{}, noon, noon.Add(ms), noon.Add(time.Second).In(east), noon.Add(time.Minute).In(west),
 		noon.Add(9 * day)}
 
-	expectRanges(t, times)
+	expectRanges(t, times, streams.Keys(serde.JSON[time.Time]()))
+	expectRanges(t, []userID{"a", "a b", "a!", "a<", "a=", "b"})
 	expectRanges(t, times, streams.Keys(serde.Time()))
 	expectRanges(t, []int64{-10, -9, 0, 9, 10})
 	expectRanges(t, []float64{-10, -0.5, 0, 0.5, 10})
@@ -151,6 +152,7 @@ func TestRangeFindsAllTimesAndNumbers(t *testing.T) {
 func expectTextRanges[K any](t *testing.T, keys ...K) {
 	t.Helper()
 	b := streams.NewBuilder()
+	streams.UseSerde(b, serde.JSON[time.Time]())
 	streams.FromTable[K, string](b, "in")
 	d := streamstest.New(t, b, streamstest.Options{})
 	for _, key := range keys {

@@ -111,6 +111,8 @@ func TestAStoreIsRestoredAgainIfItIsOlderThanItsTombstones(t *testing.T) {
 
 		b.compactEagerly(changelog)
 		b.deleteWithoutTrace(changelog, "bob")
+		b.stopAndAccept(counting, "from after the task's last commit")
+
 		b.write("in", 0, "bob", "ann")
 		b.must(b.runToEnd(counting()))
 		if b.expect("ann2"); b.got["bob2"] > 0 {

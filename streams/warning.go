@@ -6,7 +6,7 @@ import (
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
-// Warning is a kind of event that may have changed or delayed the results, such as late records or a deleted output.
+// Warning is a kind of event that may have changed or delayed the results, such as late records.
 type Warning struct {
 	// Event is its name in the log.
 	Event string `json:"event"`

@@ -23,6 +23,7 @@ var obsolete = map[string]string{
 	"event groups_snapshot":                "the log of groups is compacted, and needs no snapshots",
 	"event transactional_producer_refused": "transactions are supported",
 
+	"event streams_output_deleted":        "the application stops instead",
 	"event streams_state_lost":            "the application stops instead",
 	"event streams_state_without_offsets": "the application stops instead",
 

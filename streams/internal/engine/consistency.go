@@ -30,16 +30,28 @@ func (s *session) checkWrittenTopics(now *topics) error {
 	return nil
 }
 
-// checkSinks warns if a topic that a task has written no longer exists.
-func (s *session) checkSinks(sl *slot) {
+// checkSinks stops at a topic that a task has written, and that no longer exists.
+func (s *session) checkSinks(ctx context.Context, sl *slot) error {
 	for _, sink := range s.subtopology(sl.id).Sinks {
 		topic := s.env.Topology.TopicName(sink)
-		if w := s.written(sl, topic); w.known && w.id != taskmeta.ShortID(s.topics.ids[topic]) {
-			s.warn("streams_output_deleted",
-				"a topic that the task writes was deleted or replaced, and may lack its earlier records",
-				"task", sl.id, "topic", topic)
+		w := s.written(sl, topic)
+		if !w.known || w.id == taskmeta.ShortID(s.topics.ids[topic]) {
+			continue
+		}
+
+		// The old topic's id identifies the loss, so that one acceptance covers all tasks.
+		err := s.in.lose(ctx, loss.Loss{
+			Position: "topic " + topic,
+			Detail:   w.id,
+			Cause:    "it was deleted or replaced, so unless it was restored, it lacks the records that were written to it",
+			Remedy:   s.in.resetRemedy(),
+		})
+		if err != nil {
+			return err
 		}
 	}
+
+	return nil
 }
 
 // checkChangelog compares a store with the offsets of its task. It is called before the local copy is replaced, so that a refusal

@@ -102,7 +102,9 @@ func (s *session) restore(ctx context.Context, sl *slot) (err error) {
 		return err
 	}
 	if !s.env.Topology.IsView() { // which writes its result again
-		s.checkSinks(sl)
+		if err := s.checkSinks(ctx, sl); err != nil {
+			return err
+		}
 	}
 
 	stores := s.subtopology(sl.id).Stores

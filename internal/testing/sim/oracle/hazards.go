@@ -47,7 +47,7 @@ func hazards() []hazard {
 	stateful := func(p *program) bool { return p.stateful }
 	quiet := func(p *program) bool { return !p.idles } // nothing is written while the operator acts
 	const gone = `(missing|not exist|deleted|created again|recreated|replaced|UNKNOWN_TOPIC|no longer)`
-	lost := func(topic string) *cause { return stopOrWarn(topic + `.*` + gone + `|` + gone + `.*` + topic) }
+	lost := func(topic string) *cause { return stopAt(topic + `.*` + gone + `|` + gone + `.*` + topic) }
 
 	lostState := stopAt(`so the state may|` + lost(`changelog`).pattern.String())
 

@@ -43,7 +43,7 @@ func firstStop(notices []notice) *notice {
 // firstAlarm returns the first warning of lost records or state, or nil. A program that always gave one could never be wrong.
 func firstAlarm(notices []notice) *notice {
 	alarms := regexp.MustCompile(
-		`streams_(late_records|offset_reset|offsets_missing|output_deleted|past_retention)` +
+		`streams_(late_records|offset_reset|offsets_missing|past_retention)` +
 			`|a row is in no group`)
 	if i := slices.IndexFunc(notices, func(n notice) bool { return alarms.MatchString(n.text) }); i >= 0 {
 		return &notices[i]
