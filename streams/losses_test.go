@@ -159,6 +159,32 @@ func TestADeletedOutputStopsUntilItsLossIsAccepted(t *testing.T) {
 	})
 }
 
+func TestAJoinOfTopicsWithDifferentPartitionersStops(t *testing.T) {
+	joining := func() *streams.Builder {
+		builder := streams.NewBuilder()
+		streams.JoinTable(from(builder, "in"), table(builder, "users"), inner).To("out")
+		return builder
+	}
+
+	inBubble(t, func(b *bubble) {
+		b.cluster.CreateTopic(b, "users", 2, 1)
+		for topic, partitioner := range map[string]streams.Partitioner{"users": streams.CRC32, "in": streams.Murmur2} {
+			var keys [2][]string
+			for i := range 60 {
+				key := fmt.Sprint("user", i)
+				partition := partitioner([]byte(key), 2)
+				keys[partition] = append(keys[partition], key)
+			}
+
+			b.write(topic, 0, keys[0]...)
+			b.write(topic, 1, keys[1]...)
+		}
+
+		b.stopAndAccept(joining, "topics in and users: they are joined")
+		b.must(b.runToEnd(joining()))
+	})
+}
+
 func TestANewStoreStopsUntilItMayStartEmpty(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		copying := streams.NewBuilder()

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/klamm/klamm/internal/kafka/loss"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -22,7 +23,7 @@ var knownPartitioners = []struct {
 	partition Partitioner
 }{{"Murmur2", Murmur2}, {"CRC32", CRC32}, {"FNV1a", FNV1a}}
 
-// partitionCheck warns if topics that a task joins have different partitioners, so that equal keys do not meet. It rules
+// partitionCheck stops a task if topics that a task joins have different partitioners, so that equal keys do not meet. It rules
 // partitioners out by the keys that arrive. Two topics that fit none may well share a partitioner of the user.
 type partitionCheck struct {
 	task    *task.Task
@@ -31,7 +32,8 @@ type partitionCheck struct {
 	keys    int               // that have arrived
 	fits    []int             // the known partitioners that would have put all samples here, by index
 	samples []uint32          // the checksums of different keys, until there are enough
-	warned  bool
+	// isAccepted says that an operator has accepted the difference.
+	isAccepted bool
 }
 
 // newPartitionCheck returns the check for a source's topic, or nil if it needs none.
@@ -67,7 +69,7 @@ func newPartitionCheck(t *task.Task, topic *task.Topic) *partitionCheck {
 // observe takes the key of a record, which is not null. window is nil unless only a part of the key decides its partition.
 func (c *partitionCheck) observe(key []byte, window partitionKeyer) {
 	c.keys++
-	if c.keys > keySampleInterval && c.keys%keySampleInterval != 0 || len(key) == 0 || c.warned { // librdkafka spreads empty keys
+	if c.keys > keySampleInterval && c.keys%keySampleInterval != 0 || len(key) == 0 || c.isAccepted { // librdkafka spreads empty keys
 		return
 	}
 
@@ -84,7 +86,7 @@ func (c *partitionCheck) observe(key []byte, window partitionKeyer) {
 	for _, other := range c.others {
 		shared := slices.ContainsFunc(c.fits, func(i int) bool { return slices.Contains(other.fits, i) })
 		if !shared && (c.isKnown() || other.isKnown()) {
-			c.warn(other)
+			c.stop(other)
 			return
 		}
 	}
@@ -95,13 +97,18 @@ func (c *partitionCheck) isKnown() bool {
 	return len(c.fits) > 0 && math.Pow(float64(c.task.Env.Sizes[c.topic]), float64(len(c.samples))) >= chanceOdds
 }
 
-func (c *partitionCheck) warn(other *partitionCheck) {
-	c.warned = true
-	other.warned = true
-	c.task.Env.OnWarning("streams_partitioners_differ",
-		"topics that are joined or grouped together have different partitioners, so equal keys do not meet; "+
-			"call Repartition on both sides, or on one with PartitionBy and the other's partitioner",
-		fmt.Sprintf("in partition %d, %s, and %s", c.task.ID.Partition, c.describe(), other.describe()))
+// stop returns only if an operator has accepted that some keys of the two topics do not meet.
+func (c *partitionCheck) stop(other *partitionCheck) {
+	c.task.Lose(loss.Loss{
+		Position: fmt.Sprintf("topics %s and %s", min(c.topic, other.topic), max(c.topic, other.topic)),
+		Cause: fmt.Sprintf("they are joined or grouped together, but have different partitioners, so equal keys do not meet: "+
+			"in partition %d, %s, and %s", c.task.ID.Partition, c.describe(), other.describe()),
+		Remedy: "call Repartition on both sides, or on one with PartitionBy and the other's partitioner (in SQL, create the " +
+			"query again)",
+	})
+
+	c.isAccepted = true
+	other.isAccepted = true
 }
 
 func (c *partitionCheck) describe() string {

@@ -58,7 +58,7 @@ func TestJoinsFindATableWithAnotherPartitioner(t *testing.T) {
 	}
 }
 
-func TestAJoinOfTopicsWithDifferentPartitionersWarns(t *testing.T) {
+func TestOnlyAJoinOfTopicsWithDifferentPartitionersFails(t *testing.T) {
 	byLastDigit := func(key []byte, n int32) int32 { return int32(key[len(key)-1]) % n }
 	for _, c := range []struct {
 		left, right streams.Partitioner
@@ -71,16 +71,23 @@ func TestAJoinOfTopicsWithDifferentPartitionersWarns(t *testing.T) {
 	} {
 		b := streams.NewBuilder()
 		streams.JoinTable(from(b, "in").Repartition(streams.PartitionBy(c.left)), table(b, "r"), inner).To("out")
-		d := streamstest.New(t, b, streamstest.Options{Partitions: 4})
 
-		r := streamstest.NewTopic[string, string](d, "r")
-		r.Partitioner = c.right
-		for i := range 40 {
-			r.Pipe(fmt.Sprint("key", i), "x")
-			play(d, fmt.Sprintf("in key%d=y@1", i))
-		}
-		if got := strings.Join(d.Warnings(), "\n"); (got != "") != (c.want != "") || !strings.Contains(got, c.want) {
-			t.Errorf("got the warnings %q, want %q", got, c.want)
+		recorder, ended := &fatalRecorder{TB: t}, make(chan struct{})
+		go func() {
+			defer close(ended)
+
+			d := streamstest.New(recorder, b, streamstest.Options{Partitions: 4})
+			r := streamstest.NewTopic[string, string](d, "r")
+			r.Partitioner = c.right
+			for i := range 40 {
+				r.Pipe(fmt.Sprint("key", i), "x")
+				play(d, fmt.Sprintf("in key%d=y@1", i))
+			}
+		}()
+		<-ended
+
+		if (recorder.err != nil) != (c.want != "") || !strings.Contains(fmt.Sprint(recorder.err), c.want) {
+			t.Errorf("got the error %v, want %q", recorder.err, c.want)
 		}
 	}
 }

@@ -82,8 +82,6 @@ func Advice(w streams.Warning) string {
 }
 
 var remedies = strings.NewReplacer(
-	"call Repartition on both sides, or on one with PartitionBy and the other's partitioner",
-	"create the query again, so that it samples the keys and repartitions",
 	", and in Go give the table the option AsOf", ", or create the query again",
 	"give the join a grace period", "give the join a GRACE PERIOD",
 	"write it again with every update", "create it again with klamm.keep.versions=true",

@@ -24,6 +24,7 @@ var obsolete = map[string]string{
 	"event transactional_producer_refused": "transactions are supported",
 
 	"event streams_output_deleted":        "the application stops instead",
+	"event streams_partitioners_differ":   "the application stops instead",
 	"event streams_state_lost":            "the application stops instead",
 	"event streams_state_without_offsets": "the application stops instead",
 

@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/backlog"
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/kafka/loss"
 	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/kafka/member"
 	"github.com/klamm/klamm/streams/internal/group"
@@ -131,6 +132,7 @@ func (s *session) newEnv(ctx context.Context) *task.Env {
 		OnDrop:       func(reason string) { in.metrics.dropped.WithLabelValues(reason).Inc() },
 		OnBadRecord:  s.onBadRecord(ctx),
 		OnWarning:    func(event, message, facts string) { s.warn(event, message, "cause", facts) },
+		OnLoss:       func(l loss.Loss) error { return in.lose(ctx, l) },
 		OnDoubt:      s.reportDoubt,
 		OnLate:       s.reportLate,
 		MaxTimeAhead: in.o.MaxTimeAhead.Milliseconds(),

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/kafka/loss"
 	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/streams/internal/state"
 )
@@ -65,6 +66,17 @@ func Fail(err error) { panic(recordFailure{err}) }
 
 // Stop ends the task for a reason that is not the current record's fault, so it is never skipped.
 func Stop(err error) { panic(taskFailure{err}) }
+
+// Lose is Stop for a wrong result, unless an operator has accepted that.
+func (t *Task) Lose(l loss.Loss) {
+	if t.Env.OnLoss == nil {
+		Stop(fmt.Errorf("%s: %s; %s", l.Position, l.Cause, l.Remedy))
+	}
+
+	if err := t.Env.OnLoss(l); err != nil {
+		Stop(err)
+	}
+}
 
 // guard runs operators, and turns their panics into errors. The error is a *RecordError if the current record is at fault.
 func (t *Task) guard(f func()) (err error) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/kafka/loss"
 	"github.com/klamm/klamm/streams/internal/eventtime"
 )
 
@@ -30,6 +31,8 @@ type Env struct {
 	OnDrop func(reason string)
 	// OnWarning gets something that may make the results wrong. The message is constant, and facts are not. It may be nil.
 	OnWarning func(event, message, facts string)
+	// OnLoss returns nil if the task may continue with a wrong result. If it is nil itself, the task never may.
+	OnLoss func(loss.Loss) error
 	// OnDoubt is OnWarning for something that each record can cause. Any goroutine may call facts later. It may be nil.
 	OnDoubt func(event, message string, facts func() string)
 	// OnLate gets the details of a late record. It may be nil.
