@@ -103,17 +103,22 @@ func changingLevels(
 		}
 
 		changes := plan(all)
-		change := features.Apply
-		if *dry {
-			change = features.Validate
-		}
-		if err := change(ctx, cl, changes); err != nil {
-			return err
+		if !*dry {
+			if err := features.Apply(ctx, cl, changes); err != nil {
+				return err
+			}
 		}
 
+		// A dry run also shows the changes that the controller would refuse.
 		if err := printChanges(a, form, changes); err != nil {
 			return err
 		}
+		if *dry {
+			if err := features.Validate(ctx, cl, changes); err != nil {
+				return err
+			}
+		}
+
 		return conclude(all, changes, *dry)
 	})
 	return c
