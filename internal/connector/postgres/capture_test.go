@@ -282,6 +282,7 @@ func TestSomeoneElsesPublicationIsTheListOfTables(t *testing.T) {
 	f := newFixture(t)
 	f.exec(items, "CREATE TABLE other (id int PRIMARY KEY)", "INSERT INTO items VALUES (1, 'a'); INSERT INTO other VALUES (2)",
 		"CREATE PUBLICATION dbz_publication FOR TABLE items; COMMENT ON PUBLICATION dbz_publication IS 'it''s mine'")
+	f.OK(postgres.Source{}.Check(f.Ctx, f.Env()))
 	f.Expect(f.DrainSnapshots(), "r[1 a]")
 
 	f.exec(alter + "ADD TABLE other")

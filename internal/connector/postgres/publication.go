@@ -20,7 +20,7 @@ type publication struct {
 	// optional are the tables to add for the future: a partitioned table for its next partitions, and a partition for the time
 	// after it is detached.
 	optional []relation
-	// captured are the tables that pass the filters.
+	// captured are the tables that pass the filters, and that are published or will be.
 	captured []relation
 }
 
@@ -48,7 +48,9 @@ func (s *server) planPublication(ctx context.Context) (p publication, err error)
 	var unpublished []relation
 	for _, r := range all {
 		if m := c.byOID[r.OID]; m != nil && s.events.Captures(r.name()) {
-			p.captured = append(p.captured, r)
+			if len(c.routes(m)) > 0 || !p.exists || c.isFiltered() {
+				p.captured = append(p.captured, r)
+			}
 			if len(c.routes(m)) == 0 {
 				unpublished = append(unpublished, r)
 			}

@@ -124,6 +124,9 @@ func (s *server) check(ctx context.Context) error {
 		hangUp(conn)
 	}
 	slot, slotErr := s.readSlot(ctx)
+	if isGap(slotErr) && s.snapshotMode() == "when_needed" { // the task replaces the slot
+		slotErr = nil
+	}
 	p, publicationErr := s.planPublication(ctx)
 	problems := []error{replicationErr, slotErr, publicationErr}
 	report := func(format string, tables []string) {
@@ -156,7 +159,7 @@ func (s *server) check(ctx context.Context) error {
 		report("the user must own %s to publish it; create the publication yourself", foreign)
 	}
 	if publicationErr == nil {
-		problems = append(problems, s.checkCoverage(p), p.refuseLeaks(ctx), s.checkColumns(ctx, p))
+		problems = append(problems, s.refuseOmissions(p.omissions(p.added)), p.refuseLeaks(ctx), s.checkColumns(ctx, p))
 	}
 	if s.wantsSnapshot() {
 		unreadable := func(r relation) bool { return !r.Readable && s.events.Snapshots(r.name()) }
@@ -224,15 +227,6 @@ func (s *server) refuseUnloggedColumn(table debezium.TableName, column string) e
 		"event", "connect_column_unlogged", "column", name)
 	s.events.KeepsDiffering(table, "the log lacks its generated column "+column+", which belongs in column.exclude.list")
 	return nil
-}
-
-// checkCoverage is stricter than a task, which tolerates what the configuration may intend.
-func (s *server) checkCoverage(p publication) error {
-	omissions := p.omissions(p.added)
-	for i := range omissions {
-		omissions[i].tolerated = omissions[i].tolerated && !p.exists
-	}
-	return s.refuseOmissions(omissions)
 }
 
 // wholeNames returns the names of all tables or columns, as patterns match them.
