@@ -59,3 +59,17 @@ func TestCachedLookupsEqualScansAndReadEachRecordOnce(t *testing.T) {
 		t.Errorf("300 lookups have read %d of 300 records", counting.read)
 	}
 }
+
+func TestALookupDoesNotUseARowThatAnotherDialectHasCut(t *testing.T) {
+	cluster := &sqltest.Cluster{}
+	e := engine.New(engine.Options{Store: catalog.InMemory(), TableCacheBytes: 1 << 20})
+	ksql, lookup := ksqlSession(e, cluster), syntax.Text{SQL: "SELECT n FROM t WHERE k = 'a'"}
+
+	produceLines(t, cluster, "t", `1 a {"n": 1.5}`)
+	show(t.Context(), ksql, syntax.Text{SQL: "CREATE TABLE t (k STRING PRIMARY KEY, n INT) WITH (KAFKA_TOPIC='t', VALUE_FORMAT='JSON')"})
+	show(t.Context(), ksql, lookup)
+
+	if got := show(t.Context(), e.NewSession(cluster), lookup); !strings.Contains(got, "error: a record does not fit") {
+		t.Errorf("got %s", got)
+	}
+}

@@ -44,6 +44,8 @@ type TableCache struct {
 type tableID struct {
 	source *plan.Source
 	topic  [16]byte
+	// isExact is as in reader, because that decides which records are rows.
+	isExact bool
 }
 
 type cachedTable struct {
@@ -144,7 +146,7 @@ func (c *TableCache) grow(t *cachedTable, bytes int64) bool {
 
 // lookUp returns the current rows of some keys of a table. Its error is errNeedsScan if the caller has to scan the table.
 func (p *puller) lookUp(s *plan.Source, keys []types.Row) (found []types.Row, err error) {
-	t := p.Tables.open(tableID{s, p.topics.ID(s.Topic)})
+	t := p.Tables.open(tableID{s, p.topics.ID(s.Topic), p.plan.IsStrict()})
 	if t == nil {
 		return nil, errNeedsScan
 	}
