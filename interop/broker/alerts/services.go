@@ -148,7 +148,7 @@ func (c *cluster) statement(ctx context.Context, format string, args ...any) err
 func (c *cluster) createQuery(ctx context.Context, name string) error {
 	return c.statement(ctx, `CREATE STREAM %s (line VARCHAR) WITH (KAFKA_TOPIC='%[1]s', VALUE_FORMAT='JSON');
 		SET 'auto.offset.reset'='earliest';
-		SET 'ksql.fail.on.production.error'='true';
+		SET 'ksql.fail.on.deserialization.error'='false';
 		CREATE STREAM %[1]s_out WITH (KAFKA_TOPIC='%[1]s_out') AS SELECT * FROM %[1]s;`, name)
 }
 

@@ -123,7 +123,9 @@ func (s *site) use(ctx context.Context) error {
 
 	return s.sql(ctx, `
 		CREATE STREAM orders (amount INT) WITH (kafka_topic='orders', value_format='JSON');
+		SET 'ksql.fail.on.deserialization.error'='false';
 		CREATE STREAM large AS SELECT * FROM orders WHERE amount > 100;
+		UNSET 'ksql.fail.on.deserialization.error';
 		CREATE STREAM clicks (page STRING, filler STRING) WITH (kafka_topic='clicks', value_format='JSON');`+createView)
 }
 
