@@ -52,7 +52,6 @@ The dialect is PostgreSQL's. For statements that were written for ksqlDB, add --
 	server := c.Flags().String("server", "", "URL of a SQL server that runs the statements (env KLAMM_SQL_SERVER)")
 	dialect := c.Flags().String("dialect", "", "standard for PostgreSQL's SQL (the default), or ksql for ksqlDB's")
 	standard := c.Flags().Bool("standard", false, "the same as --dialect standard")
-	c.Flags().Lookup("standard").Hidden = true
 	a.RegistryFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) > 0 && *file != "" {
