@@ -31,7 +31,7 @@ const standardIntroduction = `
 ## Functions from Postgres
 
 These work in both dialects. Where a name is also listed above, it has the meaning below only in
-[the standard dialect](sql-dialects.md), in which a function that fails ends a pull query.
+[the standard dialect](sql-dialects.md), in which a function that fails ends the query.
 
 NUMERIC is a DECIMAL or an integer. DATETIME is a timestamp, a date, ROWTIME or a column of text. JSON can also be text.
 `

@@ -99,7 +99,7 @@ func (g queryGenerator) regroupedEvents() (r relation, key string) {
 
 	r = g.source("STREAM", in)
 	r.records = rekeyed(r.records, keyOf)
-	return r, fmt.Sprintf("CASE WHEN total <= %d THEN k ELSE 'k' + CAST(total %% %d AS STRING) END", lastKept, keyCount)
+	return r, fmt.Sprintf("CASE WHEN total <= %d THEN k ELSE 'k' || CAST(total %% %d AS STRING) END", lastKept, keyCount)
 }
 
 // createVersioned adds a query that keeps the versions of its table from the start, because its backlog precedes the join.

@@ -107,7 +107,7 @@ func topOfWindowQuery(base *generator) {
 	g.timed = true
 	w := window{size: 60_000, advance: 60_000}
 
-	query := fmt.Sprintf("SELECT k, s, n, total FROM (SELECT %s AS k, WINDOWSTART AS s, n, total, "+
+	query := fmt.Sprintf("SELECT k AS `K`, s AS `S`, n, total FROM (SELECT %s AS k, WINDOWSTART AS s, n, total, "+
 		"ROW_NUMBER() OVER (PARTITION BY %[1]s, WINDOWSTART %s) AS place FROM %s WINDOW %s) WHERE place = 1 EMIT FINAL",
 		regroupSQL(5), rankSQL, r.name, w.clause(r.grace))
 
@@ -143,8 +143,8 @@ func topOfRoutedGroupsQuery(base *generator) {
 	w := window{size: 60_000, advance: 20_000}
 
 	query := fmt.Sprintf("WITH sums AS (SELECT %s AS r, WINDOWSTART AS s, %s FROM %s WINDOW %s GROUP BY k, %[1]s "+
-		"EMIT FINAL) SELECT r, s, n, total FROM (SELECT *, ROW_NUMBER() OVER (PARTITION BY r, s %[5]s) AS place "+
-		"FROM sums) WHERE place = 1", regroupSQL(5), sumsSQL, r.name, w.clause(r.grace), rankSQL)
+		"EMIT FINAL) SELECT r AS `R`, s AS `S`, n, total FROM (SELECT *, "+
+		"ROW_NUMBER() OVER (PARTITION BY r, s %[5]s) AS place FROM sums) WHERE place = 1", regroupSQL(5), sumsSQL, r.name, w.clause(r.grace), rankSQL)
 
 	withBothKeys := func(key string, value row) string { return regroup(5)(key, value) + " " + key }
 	partitionOf := func(key string, _ row) string {

@@ -18,7 +18,7 @@ const (
 )
 
 func regroupSQL(n int64) string {
-	return fmt.Sprintf("CASE WHEN n = 0 THEN k ELSE 'k' + CAST(total %% %d AS STRING) END", n)
+	return fmt.Sprintf("CASE WHEN n = 0 THEN k ELSE 'k' || CAST(total %% %d AS STRING) END", n)
 }
 
 // relation is a stream or a table in SQL with the columns k, n and total, next to what a batch computes for it.

@@ -33,8 +33,12 @@ func (in *instance) openServer(p *process) (serve func(context.Context) error, e
 		"commit.interval.ms":                 fmt.Sprint(r.commitInterval.Milliseconds()),
 		"num.stream.threads":                 fmt.Sprint(r.threads),
 		"num.standby.replicas":               fmt.Sprint(r.standbys),
-		"auto.offset.reset":                  "earliest",
 		sql.KeyStateDir:                      in.dir,
+	}
+	if r.isStandard() {
+		properties["klamm.dialect"] = "standard"
+	} else {
+		properties["auto.offset.reset"] = "earliest"
 	}
 	if r.hazard.atLeastOnce {
 		properties["processing.guarantee"] = "at_least_once"
@@ -63,6 +67,13 @@ func (in *instance) openServer(p *process) (serve func(context.Context) error, e
 		server.Run(ctx)
 		return nil
 	}, err
+}
+
+// isStandard reports whether the queries are in the standard dialect, and get no setting that changes their results. That is so
+// for two of three seeds without a hazard. The hazards expect the warnings of ksqlDB's dialect, a push query starts at the end,
+// and the reader of Avro knows only ksqlDB's type for a sum.
+func (s *scenario) isStandard() bool {
+	return s.hazard.name == "none" && s.push == "" && !s.usesAvro && s.seed%3 != 0
 }
 
 func (in *instance) url() string { return "http://" + in.name + ":8088" }
