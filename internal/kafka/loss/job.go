@@ -87,7 +87,8 @@ func (j *Job) Begin(ctx context.Context, cl *kgo.Client) (end func()) {
 	var clearing sync.WaitGroup
 	clearing.Go(func() {
 		if backoff.Sleep(ctx, recoveryTime) && j.Stopped() == nil {
-			_ = j.Clear(ctx, cl) // a job without rights on the topic has stored nothing there
+			// A job without rights on the topic has stored nothing there.
+			_ = j.clear(ctx, cl, func(s Stop) bool { return s.Task == j.o.Task })
 		}
 	})
 
@@ -97,8 +98,12 @@ func (j *Job) Begin(ctx context.Context, cl *kgo.Client) (end func()) {
 	}
 }
 
-// Clear removes the job's stops, as when the job is deleted.
+// Clear removes the stops of all the job's tasks, as when the job is deleted.
 func (j *Job) Clear(ctx context.Context, cl *kgo.Client) error {
+	return j.clear(ctx, cl, func(Stop) bool { return true })
+}
+
+func (j *Job) clear(ctx context.Context, cl *kgo.Client, isOver func(Stop) bool) error {
 	open, err := j.ledger.Stops(ctx, cl)
 	if err != nil {
 		return err
@@ -106,7 +111,7 @@ func (j *Job) Clear(ctx context.Context, cl *kgo.Client) error {
 
 	var removals []change
 	for _, s := range open {
-		if s.Job == j.o.Name && s.Task == j.o.Task {
+		if s.Job == j.o.Name && isOver(s) {
 			removals = append(removals, change{key: stopPrefix + s.ID})
 		}
 	}

@@ -31,9 +31,9 @@ func (r *runner) lose(ctx context.Context, l loss.Loss) error {
 	return r.losses.Check(ctx, r.h.cl.Client, l)
 }
 
-// clearStops removes the stops of a task that has ended because its connector was deleted.
+// clearStops removes the stops of a connector if the runner has ended because that was deleted.
 func (r *runner) clearStops(ctx context.Context) {
-	if _, exists := r.h.configs.Snapshot()[r.job.Connector]; exists || !r.job.IsTask() {
+	if _, exists := r.h.configs.Snapshot()[r.job.Connector]; exists {
 		return
 	}
 
