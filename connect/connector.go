@@ -80,7 +80,7 @@ type Splitter interface {
 }
 
 // Checker is a connector that can be tested. "klamm connect check" does that, and so does a worker before it stores or validates a
-// configuration. The worker refuses the configuration for any error except an outage (see [Retriable]) or a missing file, so a task
+// configuration. The worker refuses the configuration for any error except an outage (see [Retriable]) or fs.ErrNotExist, so a task
 // must still guard against what would do harm. A [*KeyError] is shown beside its key.
 type Checker interface {
 	// Check connects to the other system and verifies the rights that the tasks need. It changes nothing, and must work

@@ -57,7 +57,7 @@ func TestApplyAsksBeforeRestorePointsExpireSooner(t *testing.T) {
 	c.apply(0, "defaults: {config: {klamm.backup.retention.ms: 8d}}", "--confirm defaults", "DELETES restore points")
 }
 
-func TestApplyShowsWhatAWorkerWouldIgnore(t *testing.T) {
+func TestApplyShowsWhatAWorkerWouldRefuseOrIgnore(t *testing.T) {
 	t.Parallel()
 	const file = `connectors:
   totals:
@@ -67,10 +67,14 @@ func TestApplyShowsWhatAWorkerWouldIgnore(t *testing.T) {
       topics: orders
       connection.url: jdbc:postgresql://127.0.0.1:1/shop
       connection.password: ${vault:shop:password}
+      batch.bytes: 1`
+	const mistakes = `
       batch.sise: 1
       transforms.mask.type: MaskField$Value`
 
-	startDeclaredCluster(t).apply(0, file, "", "totals: .*batch.sise", "add mask to the key", "config provider vault")
+	c := startDeclaredCluster(t)
+	c.apply(1, file+mistakes, "", "totals: batch.sise", "does not list mask")
+	c.apply(0, file, "", "totals: .*batch.bytes", "config provider vault")
 }
 
 func TestApplyChangesTheReplicationFactor(t *testing.T) {

@@ -38,6 +38,11 @@ func (Sink) Check(_ context.Context, env connect.Env) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		f, err = os.Open(filepath.Dir(env.Config.String("file")))
 	}
+
+	// The path may be a secret, which the worker can hide only as a whole.
+	if failed, ok := errors.AsType[*fs.PathError](err); ok {
+		failed.Path = env.Config.String("file")
+	}
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ func (o *sinkOptions) errNoTable(t database.Table) error {
 	if t.Schema != "" && !o.readsEvents {
 		hint = " (a dot in " + o.names.table + " or in the topic separates the schema from the table)"
 	}
-	return fmt.Errorf("table %s does not exist%s; create it, or set %s", t, hint, o.names.create)
+	return missingTable{fmt.Errorf("table %s does not exist%s; create it, or set %s", t, hint, o.names.create)}
 }
 
 // prepareTable finds the column of each field. It creates the table and adds columns if that is allowed.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"regexp"
 	"slices"
 	"strings"
@@ -25,6 +26,12 @@ func tableKeys() []connect.Key {
 	}
 }
 
+// missingTable says that a table does not exist. It matches fs.ErrNotExist, so a worker accepts a connector that waits for a
+// migration or for a sink to create the table.
+type missingTable struct{ error }
+
+func (missingTable) Is(target error) bool { return target == fs.ErrNotExist }
+
 // selectTables returns the tables that a source copies.
 func selectTables(ctx context.Context, db *database.DB, c connect.Config) ([]database.Table, error) {
 	tables, err := db.Tables(ctx, c.List("table.types"))
@@ -44,7 +51,8 @@ func selectTables(ctx context.Context, db *database.DB, c connect.Config) ([]dat
 	}
 	for _, name := range c.List("table.whitelist") {
 		if !slices.ContainsFunc(tables, func(t database.Table) bool { return isNamed(t, name) }) {
-			return nil, fmt.Errorf("table.whitelist: the database has no table %q; check its spelling, table.types and the user's rights", name)
+			return nil, missingTable{fmt.Errorf(
+				"table.whitelist: the database has no table %q; check its spelling, table.types and the user's rights", name)}
 		}
 	}
 	tables = slices.DeleteFunc(tables, func(t database.Table) bool {
@@ -67,7 +75,7 @@ func matchesAny(patterns []string, text string) bool {
 // checkTopics returns an error unless there are tables, and each gets a topic of its own.
 func checkTopics(tables []database.Table) error {
 	if len(tables) == 0 {
-		return errors.New("the database has no table to copy; check the lists of tables and the user's rights")
+		return missingTable{errors.New("the database has no table to copy; check the lists of tables and the user's rights")}
 	}
 	byName := map[string]database.Table{}
 	for _, t := range tables {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	sdk "github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/service"
@@ -157,6 +158,9 @@ func optionsInForce(t *testing.T, kind Kind, properties map[string]string) (any,
 		o, err := connect.ParseOptions(properties, "", nil, nil)
 		o.Worker.Warnings = nil
 		o.Worker.Given = nil // a copy of the input, with which every key would seem to have an effect
+
+		// The configuration also remembers which keys were set, so this sets all.
+		o.Worker.Config, _ = sdk.Definition{}.Parse(o.Worker.Config.Prefixed(""))
 		return o, err
 
 	case SQL:

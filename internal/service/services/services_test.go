@@ -182,6 +182,9 @@ func startWithoutBrokers(t *testing.T, kind Kind, protocol string) (instance *In
 // start runs a service as it runs beside a node.
 func start(t *testing.T, kind Kind, client map[string]string, keysAndValues ...string) (instance *Instance, stop func()) {
 	properties := map[string]string{"listeners": "http://127.0.0.1:0"}
+	if kind.Name == Connect {
+		properties["allowed.paths"] = "."
+	}
 	for pair := range slices.Chunk(keysAndValues, 2) {
 		properties[pair[0]] = pair[1]
 	}

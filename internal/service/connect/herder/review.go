@@ -23,7 +23,7 @@ const reviewTimeout = 5 * time.Second
 // joins a *connect.KeyError for each problem. Neither that nor the warnings show a secret.
 //
 // An outage of the other system is only a warning: connectors are often deployed before their systems, and changed during an
-// outage. So is a missing file, which may come later, or be on another worker's machine.
+// outage. So is a missing file or table, which may come later. A file may also be on another worker's machine.
 func (h *Herder) Review(ctx context.Context, config map[string]string) (warnings []string, err error) {
 	// A configuration that a user has read and edited needs the stored secrets to log in.
 	config = maps.Clone(config)
@@ -34,6 +34,11 @@ func (h *Herder) Review(ctx context.Context, config map[string]string) (warnings
 	c, err := h.o.Worker.ParseNew(config)
 	if err != nil {
 		return nil, err
+	}
+
+	// A standalone worker creates its connectors at each start. One that fails then must not keep the others from running.
+	if c.IsTrusted() {
+		return c.ShownWarnings(), nil
 	}
 
 	var mu sync.Mutex // guards warnings, because any goroutine of a connector may warn

@@ -96,6 +96,9 @@ func (w *Worker) newConnector(raw map[string]string) *Connector {
 	return &Connector{Worker: w, trusted: trusted}
 }
 
+// IsTrusted reports whether the configuration is one of [Worker.Trusted].
+func (c *Connector) IsTrusted() bool { return c.trusted }
+
 // Env returns the environment for calls of the plugin.
 func (c *Connector) Env(task int, log *slog.Logger) connect.Env {
 	return connect.Env{
