@@ -665,7 +665,7 @@
     null `113`
     null `114`
     ... 1001 lines, 0f20f69a1db4e285
-  'line 67: settings of copy': partitions=5
+  'line 67: settings of copy': (varies)
 0.7/script/explain:
   'line 36: records of t-why': |-
     null `a`
@@ -719,8 +719,8 @@
     null `b`
     null `c`
     null `c`
-  'end: settings of clicks': partitions=2 klamm.mirror.source.ids=ox_8M2hYS22IMvKCGCvNgw
-  'end: settings of orders': partitions=2 klamm.mirror.source.ids=PQOrdF20SVSsIjReA4LiZg
+  'end: settings of clicks': (varies)
+  'end: settings of orders': (varies)
 0.7/script/node: {}
 0.7/script/node_balancer: {}
 0.7/script/node_drain:
@@ -1060,10 +1060,7 @@
   'line 7: settings of tw-a': partitions=3
   'line 7: settings of tw-b': partitions=2
 0.7/script/txn:
-  'line 56: records of t-txn': |-
-    null `ZJFEP`
-    null `FDUKI`
-    null `STTBI`
+  'line 56: records of t-txn': (varies)
   'line 56: settings of t-txn': partitions=1
 0.7/script/user: {}
 0.7/sql-standard/examples:
