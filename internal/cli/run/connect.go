@@ -236,7 +236,13 @@ func ReadConnector(file string) (spec.Creation, error) {
 func (w *Worker) run(a *app.App, c *cobra.Command) error {
 	return runAlone(c, services.Worker(w.Options), w.Env, func(ctx context.Context, worker services.Service) error {
 		if err := w.start(ctx, worker.(*connect.Service), a.Timeout()); err != nil {
-			return failure.Wrap(err, "the Connect worker could not start")
+			f := failure.Wrap(err, "the Connect worker could not start")
+
+			// The last line of a refused configuration is for clients of the REST API.
+			if problems, _, isRefusal := strings.Cut(err.Error(), "\nYou can also find"); isRefusal {
+				f.Why = problems
+			}
+			return f
 		}
 		return nil
 	})
