@@ -252,7 +252,7 @@ func TestModesWithoutASnapshotAndHeartbeats(t *testing.T) {
 	f.Expect(f.Drain(), "")
 	f.Crash()
 	f.Offset = nil
-	f.Set("snapshot.mode=never", "heartbeat.interval.ms=0", "klamm.unlogged.changes=warn") // it reads the log of other tests
+	f.Set("snapshot.mode=never", "heartbeat.interval.ms=0")
 	f.Expect(f.Drain(), "c[1 a] c[2 b]")
 }
 

@@ -82,6 +82,20 @@ func TestAKeyThatNoStatementNamesStopsTheTask(t *testing.T) {
 	}
 }
 
+func TestAStatementInAnotherDatabaseStopsTheTaskOnlyWithATrigger(t *testing.T) {
+	const write = "SET binlog_format = STATEMENT; INSERT INTO $DB_other.t VALUES (1); SET binlog_format = ROW"
+
+	f := newFixture(t)
+	f.exec(items, "CREATE DATABASE $DB_other", "CREATE TABLE $DB_other.t (id int)")
+	defer f.exec("DROP DATABASE $DB_other")
+	f.Drain()
+	f.exec(write)
+	f.Drain()
+
+	f.exec("CREATE TRIGGER $DB_other.r AFTER INSERT ON $DB_other.t FOR EACH ROW INSERT INTO $DB.items VALUES (1, 'a')", write)
+	f.Stops("a trigger")
+}
+
 func TestRowsThatCannotBeCopiedStopTheTask(t *testing.T) {
 	f := newFixture(t)
 	f.exec("CREATE TABLE t (a int)", "INSERT INTO t VALUES (1)")

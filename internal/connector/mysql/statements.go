@@ -68,7 +68,7 @@ func (d *decoder) affects(name ddl.Name) bool {
 func (d *decoder) followStatement(ctx context.Context, e binlog.Event, s ddl.Statement, b *debezium.Batch) error {
 	switch s.Kind {
 	case ddl.Write:
-		return d.followWrite(e, s)
+		return d.followWrite(ctx, e, s)
 	case ddl.Savepoint:
 		d.savepoints[s.Label] = d.captured
 	case ddl.Rollback:
@@ -88,11 +88,12 @@ func (d *decoder) followStatement(ctx context.Context, e binlog.Event, s ddl.Sta
 	return nil
 }
 
-// followWrite lets only the server's own tables pass, to which hosted services write their heartbeats as statements.
-func (d *decoder) followWrite(e binlog.Event, s ddl.Statement) error {
+// followWrite stops at a statement that the log has in place of its rows, if that may have reached a captured table.
+func (d *decoder) followWrite(ctx context.Context, e binlog.Event, s ddl.Statement) error {
 	const cause = "a session with another binlog_format than ROW has logged a statement "
+	const indirect = cause + "in place of its rows, and a trigger, a function or a view may lead to a captured table"
 
-	isKnown := len(s.Targets) > 0 && !slices.ContainsFunc(s.Targets, func(t ddl.Target) bool { return !isBuiltIn(t.Schema) })
+	isDirect := false
 	for _, t := range s.Targets {
 		name := debezium.TableName(t.Name)
 		if !d.affects(t.Name) {
@@ -103,14 +104,42 @@ func (d *decoder) followWrite(e binlog.Event, s ddl.Statement) error {
 		}
 
 		d.position.history.fill(name)
-		isKnown = true
+		isDirect = true
 	}
 
-	if isKnown {
+	// Hosted services write their heartbeats to the server's own tables as statements.
+	targets := slices.DeleteFunc(slices.Clone(s.Targets), func(t ddl.Target) bool { return isBuiltIn(t.Schema) })
+	if isDirect || len(targets) == 0 {
 		return nil
 	}
-	return d.lose(e, debezium.TableName{},
-		cause+"in place of its rows, and a trigger, a function or a view may lead to a captured table")
+
+	for _, t := range targets {
+		mayLead, err := d.mayLeadToCaptured(ctx, t.Name)
+		if err != nil {
+			return err
+		}
+		if mayLead {
+			return d.lose(e, debezium.TableName{}, indirect)
+		}
+	}
+
+	d.warn(e, debezium.TableName{}, indirect)
+	return nil
+}
+
+// mayLeadToCaptured is false for a plain table of another application, whose sessions must not stop the task. The user may not
+// be allowed to see triggers, so any table of a captured database counts.
+func (d *decoder) mayLeadToCaptured(ctx context.Context, name ddl.Name) (bool, error) {
+	if d.mayCaptureIn(name.Schema) {
+		return true, nil
+	}
+
+	rows, err := query(ctx, d.db, "the triggers, views and functions of "+name.Schema, `
+		SELECT 1 FROM information_schema.triggers WHERE event_object_schema = ? AND event_object_table = ?
+		UNION SELECT 1 FROM information_schema.views WHERE table_schema = ? AND table_name = ?
+		UNION SELECT 1 FROM information_schema.routines WHERE routine_schema = ? AND routine_type = 'FUNCTION'`,
+		name.Schema, name.Table, name.Schema, name.Table, name.Schema)
+	return len(rows) > 0, err
 }
 
 // lose stops at a change that the log lacks, unless that is accepted. The table is zero if it is unknown. A user who tolerates
