@@ -8,7 +8,7 @@ import "strings"
 func operatorScenarios() []scenario {
 	return []scenario{
 		{name: "online-migration", prepare: publishAllTables, event: migrateOnline},
-		{name: "truncate", isPlain: true, event: truncateAndRefill},
+		{name: "truncate", isPlain: true, prepare: useOnePartition, event: truncateAndRefill},
 		{name: "pause", event: pauseSource},
 		{name: "newly-listed", prepare: createUnlisted, event: listTable},
 		{name: "padded-keys", servers: []string{"mariadb"}, prepare: createPaddedKeys, event: snapshotPaddedKeys},
@@ -45,6 +45,9 @@ func migrateOnline(r *round) {
 	r.maybeKillWorker()
 	r.settle()
 }
+
+// useOnePartition restores the brokers' default, which the suites have changed. With more, the JDBC sink stops at a truncation.
+func useOnePartition(r *round) { r.pipeline.source["topic.creation.default.partitions"] = "1" }
 
 // truncateAndRefill does for the index what the search sink asks for. The table must follow by itself.
 func truncateAndRefill(r *round) {

@@ -123,7 +123,7 @@ func jdbcSettings(r *round, target *server) settings {
 	s["connection.password"] = "klamm-test"
 	tuning := settings{"insert.mode": "upsert", "delete.enabled": "true"}
 
-	if pick(r, true, false) && !r.confluentOnly {
+	if (pick(r, true, false) || r.isPlain) && !r.confluentOnly {
 		s["connector.class"] = "io.debezium.connector.jdbc.JdbcSinkConnector"
 		s["connection.username"] = "klamm"
 		tuning["primary.key.mode"] = "record_key"
@@ -131,11 +131,11 @@ func jdbcSettings(r *round, target *server) settings {
 	} else {
 		s["connector.class"] = "io.confluent.connect.jdbc.JdbcSinkConnector"
 		s["connection.user"] = "klamm"
+		s["transforms"] = "unwrap,route"
+		s["transforms.unwrap.type"] = unwrap
 		tuning["pk.mode"] = "record_key"
 		tuning["auto.create"] = "true"
 		tuning["auto.evolve"] = "true"
-		tuning["transforms"] = "unwrap,route"
-		tuning["transforms.unwrap.type"] = unwrap
 	}
 
 	if r.isTuned() {
@@ -183,6 +183,18 @@ func (p *pipeline) start() error {
 	return p.worker.Start()
 }
 
+// refusal returns why the worker has refused a connector and ended, or "".
+func (p *pipeline) refusal() string {
+	const start = "the Connect worker could not start"
+
+	log, _ := os.ReadFile(p.worker.Log)
+	i := strings.LastIndex(string(log), start)
+	if p.worker.Running() || i < 0 {
+		return ""
+	}
+	return strings.ReplaceAll(string(log[i:]), p.id, "ID")
+}
+
 // status describes all tasks with their warnings, and returns the errors of those that have failed.
 func (p *pipeline) status(ctx context.Context) (all string, failures []string) {
 	type job struct {
@@ -196,6 +208,9 @@ func (p *pipeline) status(ctx context.Context) (all string, failures []string) {
 		}
 	}
 	if err := getJSON(ctx, p.url+"/connectors?expand=status", &connectors); err != nil {
+		if refusal := p.refusal(); refusal != "" {
+			return refusal, []string{refusal}
+		}
 		return "the worker does not answer: " + err.Error(), nil
 	}
 

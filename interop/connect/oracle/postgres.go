@@ -129,9 +129,7 @@ func createLarge(columns func(*round) []column) func(*round) {
 
 		// A sink cannot complete a row whose old key is in another partition, or was deleted before a crash.
 		r.mayStop("left out the unchanged")
-		if r.isTuned() {
-			r.pipeline.source["topic.creation.default.partitions"] = pick(r, "1", "1", "3")
-		}
+		r.pipeline.source["topic.creation.default.partitions"] = pick(r, "1", "1", "3")
 	}
 }
 
@@ -148,7 +146,7 @@ func changeAroundLargeValues(r *round) {
 
 	// Nothing is killed now, so a stop would be needless.
 	causes := r.causes
-	if r.pipeline.source["topic.creation.default.partitions"] != "3" {
+	if r.pipeline.source["topic.creation.default.partitions"] == "1" {
 		r.causes = nil
 	}
 	defer func() { r.causes = causes }()

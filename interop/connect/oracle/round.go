@@ -24,7 +24,7 @@ type scenario struct {
 	servers []string
 	// ownServer gives it a source that it may kill.
 	ownServer bool
-	// isPlain keeps the connectors to their required settings with each seed.
+	// isPlain keeps the connectors to their required settings with each seed, and chooses Debezium's JDBC sink.
 	isPlain bool
 	// prepare creates tables and chooses settings before the connectors start. It may be nil.
 	prepare func(*round)
