@@ -132,7 +132,15 @@ func newMockSearch() http.Handler {
 	handle("POST /_bulk", m.bulk)
 	handle("GET /{index}/_doc/{id}", m.get)
 	handle("GET /{index}/_search", m.search)
+	handle("DELETE /{index}", m.deleteIndex)
 	return mux
+}
+
+func (m *mockSearch) deleteIndex(request *http.Request) (int, any) {
+	name := request.PathValue("index")
+	delete(m.indices, name)
+	maps.DeleteFunc(m.versions, func(id [2]string, _ int64) bool { return id[0] == name })
+	return http.StatusOK, document{}
 }
 
 func (m *mockSearch) get(request *http.Request) (int, any) {
