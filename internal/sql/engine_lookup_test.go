@@ -66,7 +66,8 @@ func TestALookupDoesNotUseARowThatAnotherDialectHasCut(t *testing.T) {
 	ksql, lookup := ksqlSession(e, cluster), syntax.Text{SQL: "SELECT n FROM t WHERE k = 'a'"}
 
 	produceLines(t, cluster, "t", `1 a {"n": 1.5}`)
-	show(t.Context(), ksql, syntax.Text{SQL: "CREATE TABLE t (k STRING PRIMARY KEY, n INT) WITH (KAFKA_TOPIC='t', VALUE_FORMAT='JSON')"})
+	const create = "CREATE TABLE t (k STRING PRIMARY KEY, n INT) WITH (KAFKA_TOPIC='t', VALUE_FORMAT='JSON')"
+	show(t.Context(), ksql, syntax.Text{SQL: create})
 	show(t.Context(), ksql, lookup)
 
 	if got := show(t.Context(), e.NewSession(cluster), lookup); !strings.Contains(got, "error: a record does not fit") {

@@ -16,8 +16,7 @@ const (
 )
 
 // createSales defines the materialized view. It keeps one group for each method, so its state does not grow.
-const createSales = `SET 'klamm.dialect'='standard';
-CREATE MATERIALIZED VIEW sales WITH (kafka_topic='sales') AS
+const createSales = `CREATE MATERIALIZED VIEW sales WITH (kafka_topic='sales') AS
   SELECT method,
     count(*) FILTER (WHERE status = 'ok') AS paid,
     count(*) FILTER (WHERE status = 'refused') AS refused,

@@ -17,9 +17,11 @@ const (
 
 func defineCollectors(s section) {
 	s.add("COLLECT_LIST", "Returns the values in the order of their arrival, including NULL. ksqlDB's dialect keeps the "+
-		"first 1,000, or as many as ksql.functions.collect_list.limit says, and warns of others.", aggregate("value T -> ARRAY<T>", collectList))
+		"first 1,000, or as many as ksql.functions.collect_list.limit says, and warns of others.",
+		aggregate("value T -> ARRAY<T>", collectList))
 	s.add("COLLECT_SET", "Returns the different values in the order of their arrival, including NULL. ksqlDB's dialect "+
-		"keeps the first 1,000, or as many as ksql.functions.collect_set.limit says, and warns of others.", aggregate("value T -> ARRAY<T>", collectSet))
+		"keeps the first 1,000, or as many as ksql.functions.collect_set.limit says, and warns of others.",
+		aggregate("value T -> ARRAY<T>", collectSet))
 	s.add("HISTOGRAM", "Counts how often each value occurs. ksqlDB's dialect keeps the first 1,000 different "+
 		"values, and warns of others.",
 		aggregate("value STRING -> MAP<STRING, BIGINT>", histogram))

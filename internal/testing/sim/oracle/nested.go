@@ -144,7 +144,8 @@ func topOfRoutedGroupsQuery(base *generator) {
 
 	query := fmt.Sprintf("WITH sums AS (SELECT %s AS r, WINDOWSTART AS s, %s FROM %s WINDOW %s GROUP BY k, %[1]s "+
 		"EMIT FINAL) SELECT r AS `R`, s AS `S`, n, total FROM (SELECT *, "+
-		"ROW_NUMBER() OVER (PARTITION BY r, s %[5]s) AS place FROM sums) WHERE place = 1", regroupSQL(5), sumsSQL, r.name, w.clause(r.grace), rankSQL)
+		"ROW_NUMBER() OVER (PARTITION BY r, s %[5]s) AS place FROM sums) WHERE place = 1",
+		regroupSQL(5), sumsSQL, r.name, w.clause(r.grace), rankSQL)
 
 	withBothKeys := func(key string, value row) string { return regroup(5)(key, value) + " " + key }
 	partitionOf := func(key string, _ row) string {
