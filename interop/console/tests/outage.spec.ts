@@ -8,9 +8,10 @@ test('a dead node, an offline partition, a failed connector and a stalled query 
   const health = page.getByRole('region', { name: 'Health' });
   const notes = page.getByRole('note');
   klamm.local(await freePort(3));
-  const [worker, server] = await Promise.all(
-    ['connect', 'sql'].map((service) => klamm.start([service, 'serve', '--listen=http://localhost:0'])),
-  );
+  const [worker, server] = await Promise.all([
+    klamm.start(['connect', 'serve', '--listen=http://localhost:0', `--override=klamm.connect.allowed.paths=${klamm.dir}`]),
+    klamm.start(['sql', 'serve', '--listen=http://localhost:0']),
+  ]);
   const services = [`--connect=${worker?.ready.connect}`, `--sql=${server?.ready.sql}`];
   await klamm.serve(klamm.brokers, ...services);
 
