@@ -87,6 +87,33 @@ func TestAQuerySkipsAnUnreadableRecordOnceThatIsAccepted(t *testing.T) {
 	c.awaitAnswer(s, "SELECT total FROM totals;", "[3]")
 }
 
+func TestAQueryStopsAtAResultThatFailsAfterItsRecord(t *testing.T) {
+	const window = "FROM sales WINDOW TUMBLING (SIZE 1 SECOND, GRACE PERIOD 0 SECONDS)"
+	const known = window + " WHERE shop IS NOT NULL GROUP BY shop"
+
+	for name, query := range map[string]string{
+		"the group NULL": "SELECT shop, sum(n) AS total " + window + " WHERE n > 0 GROUP BY shop",
+		"a column":       "SELECT shop, 49 / sum(n) AS total " + known,
+		"HAVING":         "SELECT shop, sum(n) AS total " + known + " HAVING 1 / sum(n) = 0",
+		"a final row":    "SELECT shop, 49 / sum(n) AS total " + known + " EMIT FINAL IDLE AFTER 1 SECOND",
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			s := c.start()
+			s.run(`SET 'klamm.dialect'='standard';
+				CREATE STREAM sales (shop text, n int) WITH (kafka_topic='sales', value_format='JSON', partitions=1);
+				CREATE TABLE totals AS ` + query + ";")
+			for _, value := range []string{`{"n":1}`, `{"shop":"b","n":0}`, `{"shop":"a","n":7}`} {
+				c.produce("sales", value)
+			}
+
+			c.awaitAnswer(s, "SELECT total FROM totals;", "has stopped at a result of the window from")
+			c.acceptOnlyLoss(loss.Query)
+			c.awaitAnswer(s, "SELECT total FROM totals;", "[7]")
+		})
+	}
+}
+
 func TestAViewContinuesOnceItsLossIsAccepted(t *testing.T) {
 	c := newCluster(t)
 	s, other := c.start(), c.start()

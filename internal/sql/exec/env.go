@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/kafka/loss"
 	"github.com/klamm/klamm/internal/sql/bounded"
 	"github.com/klamm/klamm/internal/sql/eval"
 	"github.com/klamm/klamm/internal/sql/format"
@@ -29,6 +30,8 @@ type Env struct {
 	Views map[string]ViewIndex
 	// OnFault is told about each record that the query skips, drops or changes, and each expression that fails and gives NULL.
 	OnFault func(Fault)
+	// OnLoss returns nil if a persistent query may leave out a result, and otherwise the error that stops it. It may be nil.
+	OnLoss func(loss.Loss) error
 	// Meter is charged for rows, and can abort the query with a panic. If it is nil, only the limits for one row apply.
 	Meter *meter.Meter
 	// Limits describe a persistent query's topics.

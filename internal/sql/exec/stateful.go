@@ -153,7 +153,7 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 				return rows != 0
 			})
 		}
-		return results(b, op, a, totals, identity)
+		return results(b, s, a, totals, identity)
 	}
 	groupOf, argsOf := projection(columns), projection(a.args)
 	grouped := b.droppingLarge(in.changes, evaluated).apply(func(r *record) bool {
@@ -191,7 +191,7 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 	groups := inputs.GroupByKey(keys)
 	switch w := op.Window; {
 	case w == nil:
-		return results(b, op, a, streams.Aggregate(groups, add, name, states), identity)
+		return results(b, s, a, streams.Aggregate(groups, add, name, states), identity)
 	case w.Kind == syntax.Counting:
 		out := pipelineOf(streams.CountWindows(groups, w.Rows, w.AdvanceRows, add, name, states)).apply(func(r *record) bool {
 			r.Value = a.result(r.Key, r.Value)
@@ -220,7 +220,7 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 	if op.Final {
 		windows = windows.Final()
 	}
-	return results(b, op, a, streams.AggregateWindows(streams.Window(groups, windows), add, options...),
+	return results(b, s, a, streams.AggregateWindows(streams.Window(groups, windows), add, options...),
 		func(k streams.Windowed[Key]) Key {
 			return Key{Values: k.Key.Values, Start: k.Start.UnixMilli(), End: k.End.UnixMilli()}
 		})
@@ -232,13 +232,18 @@ func inTimeOrder(s *plan.Step, in stream) stream {
 }
 
 // results turns the states of an aggregation into rows, and applies HAVING.
-func results[K any](b *builder, op *plan.Aggregate, a *aggregates, states streams.Table[K, types.Row],
-	keyOf func(K) Key) pipeline {
+func results[K any](b *builder, s *plan.Step, a *aggregates, states streams.Table[K, types.Row], keyOf func(K) Key) pipeline {
+	op := s.Op.(*plan.Aggregate)
+
 	var condition eval.Func
 	if op.Having != nil {
 		condition = b.Compile(op.Having)
 		passed := b.anyCondition(condition, op.Replaced)
-		states = states.Filter(func(k K, state types.Row) bool { return passed(a.result(keyOf(k), state)) })
+		states = states.Filter(func(k K, state types.Row) (holds bool) {
+			key := keyOf(k)
+			b.computeResult(s, key, func() { holds = passed(a.result(key, state)) })
+			return holds
+		})
 	}
 	var row types.Row
 	var bounds Key // of the last row
@@ -251,8 +256,13 @@ func results[K any](b *builder, op *plan.Aggregate, a *aggregates, states stream
 		if key.Start != bounds.Start || key.End != bounds.End { // windows close together, and converting their bounds allocates
 			bounds, start, end = key, key.Start, key.End
 		}
-		row = append(a.appendResult(row[:0], key.Values, state), start, end)
-		return key, row
+
+		var result types.Row // a deletion, if its loss is accepted
+		b.computeResult(s, key, func() {
+			row = append(a.appendResult(row[:0], key.Values, state), start, end)
+			result = row
+		})
+		return key, result
 	}))
 	if op.Replaced != nil {
 		return deleteUnless(rows, condition)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/kafka/loss"
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/eval"
 	"github.com/klamm/klamm/internal/sql/meter"
@@ -61,6 +62,10 @@ func Persistent(p *plan.Plan, env Env) (*streams.Builder, error) {
 
 // Reason returns why a topology has failed, without the advice and the stack that package streams adds for programs in Go.
 func Reason(err error) error {
+	if stopped, ok := errors.AsType[*loss.Error](err); ok && stopped.Err != nil && !errors.As(err, new(*streams.RecordError)) {
+		return stopped.Err
+	}
+
 	bad, isAboutRecord := errors.AsType[*streams.RecordError](err)
 	if failure, ok := errors.AsType[*eval.Failure](err); ok && isAboutRecord {
 		return Fault{Position{bad.Topic, bad.Partition, bad.Offset}, FailedExpression, failure}
@@ -206,6 +211,11 @@ func (b *builder) flow(s *plan.Step) (out flow, err error) {
 	default:
 		return out, fmt.Errorf("only a pull query can run the operator %T", op)
 	}
+
+	if b.isDeferred(s) {
+		out.changes = b.stoppingAtResults(s, out.changes)
+	}
+
 	out.step = s
 	return out, nil
 }

@@ -98,7 +98,10 @@ func (t *Task) guard(f func()) (err error) {
 		default:
 			err, stack = fmt.Errorf("panic: %v", p), string(debug.Stack())
 		}
-		if t.current == nil || errors.Is(err, serde.ErrUnavailable) || t.Env.Context.Err() != nil {
+
+		// An operator that has stopped at a loss of its own does not blame the record.
+		hasStopped := errors.As(err, new(*loss.Error))
+		if t.current == nil || hasStopped || errors.Is(err, serde.ErrUnavailable) || t.Env.Context.Err() != nil {
 			err = fmt.Errorf("task %s: %w\n%s", t.ID, err, stack)
 			return
 		}

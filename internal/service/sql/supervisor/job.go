@@ -301,6 +301,7 @@ func (j *job) env(rows context.Context, limits exec.TopicLimits) exec.Env {
 		Functions:   j.engine.Functions,
 		Registry:    j.o.Registry,
 		OnFault:     j.onFault,
+		OnLoss:      func(l loss.Loss) error { return j.checkLoss(rows, l) },
 		Meter:       meter.New(rows, "a row of the query"),
 		Limits:      limits,
 		Colocations: j.colocations,

@@ -34,6 +34,16 @@ func (j *job) beginLosses(ctx context.Context) (end func(), err error) {
 	return j.losses.Begin(ctx, cl.Client), nil
 }
 
+// checkLoss is loss.Job.Check for a loss that the query's own operators have found.
+func (j *job) checkLoss(ctx context.Context, l loss.Loss) error {
+	cl, err := j.OwnClient(ctx)
+	if err != nil {
+		return &loss.Error{Loss: l, Advice: "the next attempt says how to accept this loss"}
+	}
+
+	return j.losses.Check(ctx, cl.Client, l)
+}
+
 // adviseAcceptance adds the command that skips a bad record, which exec.Reason has removed with the advice for programs in Go.
 func (j *job) adviseAcceptance(reason error) error {
 	if stopped := j.losses.Stopped(); stopped != nil && stopped.Err != nil {
