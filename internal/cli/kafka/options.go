@@ -175,7 +175,19 @@ func (o options) printHelp(w io.Writer) {
 // printOptions writes the options, at the left margin as Apache's tools do.
 func (o options) printOptions(w io.Writer) {
 	const margin = "      " // pflag's room for one-letter names
-	usages := strings.ReplaceAll("\n"+o.flags.FlagUsagesWrapped(100), "\n"+margin, "\n")
+
+	// pflag offers a value for a switch whose type says that it is one, and Apache's switches take none.
+	type plainValue struct{ pflag.Value }
+	plain := pflag.NewFlagSet("", pflag.ContinueOnError)
+	o.flags.VisitAll(func(f *pflag.Flag) {
+		shown := *f
+		if f.Value.Type() == "bool" {
+			shown.Value = plainValue{f.Value}
+		}
+		plain.AddFlag(&shown)
+	})
+
+	usages := strings.ReplaceAll("\n"+plain.FlagUsagesWrapped(100), "\n"+margin, "\n")
 	fmt.Fprintf(w, "Option  Description\n------  -----------%s", usages)
 }
 
