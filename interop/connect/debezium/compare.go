@@ -142,6 +142,8 @@ func (r *rig) compare(ctx context.Context, s *server) error {
 				return strings.Contains(event, `"incremental":true`)
 			})
 		}
+
+		correctSnapshotField(want)
 		if !s.isPostgres() {
 			correctMySQL(want)
 		}
@@ -276,6 +278,16 @@ func normalize(record *kgo.Record) string {
 	return string(text)
 }
 
+// correctSnapshotField gives source.snapshot its default, which Debezium's readers see with Kafka's default converter.
+// Klamm's converter always writes it, since the field is no column and so its null is no value.
+func correctSnapshotField(events map[string][]string) {
+	for _, topic := range events {
+		for i, event := range topic {
+			topic[i] = strings.ReplaceAll(event, `"snapshot":null`, `"snapshot":"false"`)
+		}
+	}
+}
+
 // correctMySQL changes the values in which Klamm deliberately differs from Debezium on MySQL and MariaDB.
 func correctMySQL(events map[string][]string) {
 	const document = `{\"b\": [1, -2.5, true, null, \"x\\n\\\"é\", {}], \"aa\": {\"c\": 12345678901234, \"d\": 1e100, ` +
@@ -347,6 +359,8 @@ func (r *rig) takeOver(ctx context.Context, s *server, java *worker) error {
 	}
 	ours, err := r.startWorker(group, false, r.port+8)
 	defer ours.Kill()
+
+	properties = slices.DeleteFunc(properties, func(line string) bool { return strings.HasPrefix(line, "transforms.stop.") })
 	if err := errors.Join(err, ours.create(ctx, name, append(properties, "transforms=row", "max.batch.size=100"))); err != nil {
 		return err
 	}
