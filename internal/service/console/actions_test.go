@@ -82,6 +82,7 @@ func TestEveryChangeHasAConditionAButtonAndATest(t *testing.T) {
 
 	attribute, path := regexp.MustCompile(` action=("[^"]*"|\{[^}]*)`), regexp.MustCompile(`/[a-z/]+`)
 	pages, _ := filepath.Glob("web/src/pages/*/*.tsx")
+	pages = append(pages, "web/src/ui/Stops.tsx")
 	for _, page := range pages {
 		text, err := os.ReadFile(page)
 		if err != nil {
