@@ -189,6 +189,9 @@ func (d *decoder) describe(ctx context.Context, m *pglogrepl.RelationMessage) (*
 	if err := d.withhold(ctx, m.RelationID, name, attributes); err != nil {
 		return nil, err
 	}
+
+	d.watcher.noteColumns(name, attributes, current)
+
 	key := eventKey(current)
 	// The key of that time is known unless the replica identity is the whole row, or another index.
 	isStale := key == nil || slices.ContainsFunc(key, func(name string) bool { return findAttribute(attributes, name) < 0 })

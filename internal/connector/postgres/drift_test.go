@@ -251,6 +251,12 @@ func TestOtherDDLThatChangesRowsGivesACopy(t *testing.T) {
 		"renamed column": {"ALTER TABLE t RENAME m TO n", "r[1 [sad]]"},
 		"same name":      {"ALTER TABLE t DROP m, ADD m int", "r[1 <nil>]"},
 		"other columns":  {"ALTER TABLE t DROP m, ADD n int; GRANT USAGE ON SCHEMA public TO pg_monitor", ""},
+		"added and renamed": {
+			"ALTER TABLE t ADD a int; UPDATE t SET a = 2; ALTER TABLE t RENAME a TO b", "u[1 [sad] 2] r[1 [sad] 2]",
+		},
+		"created and renamed": {
+			"CREATE TABLE u (id int PRIMARY KEY, a int); INSERT INTO u VALUES (1, 2); ALTER TABLE u RENAME a TO b", "c[1 2] r[1 2]",
+		},
 		"new table": {
 			"CREATE TABLE u (id int PRIMARY KEY, n int); INSERT INTO u VALUES (1, 1); ALTER TABLE u ALTER n TYPE int USING 2",
 			"c[1 1] r[1 2]",

@@ -109,6 +109,19 @@ func (w *watcher) noteName(oid uint32, name debezium.TableName, commit pglogrepl
 	}
 }
 
+// noteColumns takes a table's columns in the log and in the catalog, and asks for a copy if one may have been renamed since.
+// A column that got two names between two looks has only the second in any baseline, while its events have the first.
+func (w *watcher) noteColumns(name debezium.TableName, logged, current []attribute) {
+	hasOther := func(these, those []attribute) bool {
+		return slices.ContainsFunc(these, func(a attribute) bool { return !a.Generated && findAttribute(those, a.Name) < 0 })
+	}
+
+	wantsRows := w.wantsSnapshot() && w.events.Snapshots(name)
+	if wantsRows && eventKey(current) != nil && hasOther(logged, current) && hasOther(current, logged) {
+		w.incremental.Request(name, w.events.SnapshotCondition(name))
+	}
+}
+
 // noteTruncate takes a table that the log shows to be truncated.
 func (w *watcher) noteTruncate(oid uint32) {
 	if w.baseline == nil {
