@@ -47,6 +47,9 @@ func TestOneAcceptanceCoversTheDeletedRecordsOfAllPartitions(t *testing.T) {
 			b.write("in", 1, "b")
 			b.trimInput()
 			b.stopAndAccept(counting, "were deleted before they were read")
+			if stops := testclient.Stops(b, b.cluster.Client(b)); len(stops) > 0 {
+				b.Errorf("the loss has other stops: %v", stops)
+			}
 
 			// Retention goes on until the application starts again.
 			b.write("in", 0, "a")

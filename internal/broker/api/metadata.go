@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tagged"
@@ -191,6 +192,8 @@ func (api *metadataAPI) metadataOf(leaders *leaderView, c *rpc.Call, q *wire.Met
 	}
 	name := *asked.Name
 	switch t := leaders.image.Topic(name); {
+	case name == copying.LossesTopic && !api.sees(c, auth.Describe, auth.Topic, name):
+		return fail(code.TopicAuthorizationFailed) // every job looks for it unasked, so that is no entry for the audit log
 	case !api.allowed(c, auth.Describe, auth.Topic, name):
 		return fail(code.TopicAuthorizationFailed)
 	case t != nil:

@@ -32,7 +32,7 @@ func list(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, _ []string) error {
-		all, err := stops.List(ctx, cl)
+		all, err := listAll(ctx, cl)
 		if err != nil {
 			return err
 		}
@@ -105,8 +105,17 @@ func accept(a *app.App) *cobra.Command {
 	return c
 }
 
+// listAll refuses to call the list empty while no job can be in it.
+func listAll(ctx context.Context, cl *client.Client) ([]stops.Stop, error) {
+	if err := stops.CheckLevel(ctx, cl); err != nil {
+		return nil, err
+	}
+
+	return stops.List(ctx, cl)
+}
+
 func choose(ctx context.Context, cl *client.Client, idOrJob string, force bool) ([]stops.Stop, error) {
-	all, err := stops.List(ctx, cl)
+	all, err := listAll(ctx, cl)
 	if err != nil {
 		return nil, err
 	}

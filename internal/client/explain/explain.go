@@ -31,7 +31,7 @@ const (
 
 // Cause is one reason why something does not move, or that it does.
 type Cause struct {
-	Kind  string `json:"kind"` // partition, group, txn or query
+	Kind  string `json:"kind"` // partition, group, txn, query or job
 	Name  string `json:"name"`
 	State string `json:"state"` // ok, waiting or stuck
 	Why   string `json:"why"`
@@ -91,6 +91,9 @@ func NameWithServer(ctx context.Context, cl *client.Client, sqlServer, kind, nam
 		case refused == nil: // Apache Kafka does not know its groups before somebody uses the first one
 			refused = err
 		}
+	}
+	if (kind == "" || kind == "group") && e.down == nil && e.stoppedJob(ctx, name) {
+		found = true
 	}
 	if found {
 		return e.result(), nil

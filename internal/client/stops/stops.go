@@ -6,6 +6,7 @@ import (
 	"errors"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
@@ -14,7 +15,10 @@ import (
 	"github.com/klamm/klamm/internal/kafka/release"
 )
 
-var idPattern = regexp.MustCompile(`^[0-9a-f]{12}$`)
+var (
+	idPattern = regexp.MustCompile(`^[0-9a-f]{12}$`)
+	queryID   = regexp.MustCompile(`^(?:CSAS|CTAS|VIEW)_(.+)_\d+$`)
+)
 
 // Stop is a loss at which a job has stopped.
 type Stop struct {
@@ -27,6 +31,26 @@ type Stop struct {
 	Since    time.Time `json:"since"`
 
 	stored loss.Stop
+}
+
+// Group returns the group that has the job's offsets, or "".
+func (s Stop) Group() string { return s.stored.Group }
+
+// IsCalled reports whether the job has a name. A query or a view also goes by the name of its result, which its id contains.
+func (s Stop) IsCalled(name string) bool {
+	result := queryID.FindStringSubmatch(s.Job)
+	isSQL := s.stored.Job.Kind == loss.Query || s.stored.Job.Kind == loss.View
+
+	return s.Job == name || isSQL && result != nil && strings.EqualFold(result[1], name)
+}
+
+// CheckLevel returns a failure if jobs cannot store their stops yet, so that the list is empty whatever they do.
+func CheckLevel(ctx context.Context, cl *client.Client) error {
+	if err := release.Require08(ctx, cl); errors.Is(err, release.ErrNotRaised) {
+		return &failure.Error{Code: failure.CodeRefused, What: "jobs cannot store their stops yet", Why: err.Error()}
+	}
+
+	return nil
 }
 
 // Unlisted returns a stop that its job could not store, by the id in the job's error. It reports false if that is no id.
@@ -59,7 +83,7 @@ func List(ctx context.Context, cl *client.Client) ([]Stop, error) {
 
 // Find returns the stop with an id, or all those of the jobs with a name.
 func Find(all []Stop, idOrJob string) ([]Stop, error) {
-	found := slices.DeleteFunc(slices.Clone(all), func(s Stop) bool { return s.ID != idOrJob && s.Job != idOrJob })
+	found := slices.DeleteFunc(slices.Clone(all), func(s Stop) bool { return s.ID != idOrJob && !s.IsCalled(idOrJob) })
 	if len(found) == 0 {
 		return nil, failure.NotFound("stopped job or loss", idOrJob, "klamm job list")
 	}
@@ -70,12 +94,9 @@ func Find(all []Stop, idOrJob string) ([]Stop, error) {
 // Accept lets the jobs of some stops continue past their losses.
 func Accept(ctx context.Context, cl *client.Client, chosen []Stop) error {
 	err := loss.Accept(ctx, cl.Client, client.Map(chosen, func(s Stop) loss.Stop { return s.stored })...)
-
-	switch {
-	case errors.Is(err, release.ErrNotRaised):
-		return &failure.Error{Code: failure.CodeRefused, What: "no loss was accepted", Why: err.Error()}
-	case err != nil:
+	if err != nil {
 		return failure.Wrap(err, "could not accept the loss")
 	}
+
 	return nil
 }

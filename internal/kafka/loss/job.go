@@ -67,7 +67,7 @@ func (j *Job) Check(ctx context.Context, cl *kgo.Client, l Loss) error {
 		return nil
 	}
 
-	stopped := &Error{Loss: l, Advice: advice(id, err), id: id}
+	stopped := &Error{Loss: l, Advice: advice(id, err), id: id, needsLevel: errors.Is(err, release.ErrNotRaised)}
 	if ctx.Err() == nil { // otherwise the loss may have been accepted
 		j.stopped.Store(stopped)
 	}
@@ -118,8 +118,8 @@ func (j *Job) clear(ctx context.Context, cl *kgo.Client, isOver func(Stop) bool)
 	return write(ctx, cl, removals)
 }
 
-// Wait is the pause between two attempts. It ends early once the loss that has stopped the job is accepted, and reports
-// false if ctx has ended.
+// Wait is the pause between two attempts. It ends early once the loss that has stopped the job is accepted, or can be stored
+// at last. It reports false if ctx has ended.
 func (j *Job) Wait(ctx context.Context, cl *kgo.Client, pause time.Duration) bool {
 	stopped := j.Stopped()
 	if stopped == nil || stopped.id == "" {
@@ -131,7 +131,7 @@ func (j *Job) Wait(ctx context.Context, cl *kgo.Client, pause time.Duration) boo
 
 	for backoff.Sleep(waiting, pollInterval) {
 		_, isAccepted, err := j.ledger.lookUp(waiting, cl, stopped.id)
-		if isAccepted {
+		if isAccepted || stopped.needsLevel && release.Require08(waiting, cl) == nil {
 			break
 		}
 		if err != nil {
@@ -144,7 +144,7 @@ func (j *Job) Wait(ctx context.Context, cl *kgo.Client, pause time.Duration) boo
 // errNotStored marks a failure to write a stop to a ledger that the job can read.
 var errNotStored = errors.New("the stop is not stored")
 
-// store writes the stop of a loss, unless that is stored or accepted already.
+// store writes the stop of a loss, unless a stop has it already, or it is accepted. It returns the id to accept.
 func (j *Job) store(ctx context.Context, cl *kgo.Client, l Loss) (id string, isAccepted bool, err error) {
 	topicID, err := idOf(ctx, cl, l.Topic)
 	if err != nil {
@@ -152,12 +152,24 @@ func (j *Job) store(ctx context.Context, cl *kgo.Client, l Loss) (id string, isA
 	}
 	id = l.id(j.o.Name, topicID)
 
-	isStored, isAccepted, err := j.ledger.lookUp(ctx, cl, id)
-	if isStored || isAccepted || err != nil {
+	stored, isAccepted, err := j.ledger.lookUp(ctx, cl, id)
+	switch {
+	case isAccepted || err != nil:
 		return id, isAccepted, err
+	case stored != "":
+		return stored, false, nil
 	}
 
-	stop := Stop{ID: id, Job: j.o.Name, Task: j.o.Task, Position: l.Position, Cause: l.Cause, Remedy: l.Remedy, Since: time.Now()}
+	stop := Stop{
+		ID:       id,
+		Job:      j.o.Name,
+		Task:     j.o.Task,
+		Group:    j.o.Group,
+		Position: l.Position,
+		Cause:    l.Cause,
+		Remedy:   l.Remedy,
+		Since:    time.Now(),
+	}
 	stop.Covers = j.related(ctx, cl, l, id)
 	if len(stop.Covers) > 0 && l.Detail == deletedDetail {
 		stop.Cause += fmt.Sprintf(", and so were records in %d more of the job's partitions", len(stop.Covers))

@@ -73,14 +73,19 @@ func put(prefix string, s Stop) change {
 	return change{prefix + s.ID, value}
 }
 
-// lookUp reports what the topic has about a loss.
-func (l *Ledger) lookUp(ctx context.Context, cl *kgo.Client, id string) (isStored, isAccepted bool, err error) {
+// lookUp returns the id of the stop that has a loss, or covers it. That is "" if there is none.
+func (l *Ledger) lookUp(ctx context.Context, cl *kgo.Client, id string) (stop string, isAccepted bool, err error) {
 	err = l.read(ctx, cl, func() {
-		_, isStored = l.stops[id]
 		isAccepted = l.accepted[id]
+
+		for _, s := range l.stops {
+			if !l.accepted[s.ID] && (s.ID == id || stop != id && slices.Contains(s.Covers, id)) {
+				stop = s.ID
+			}
+		}
 	})
 
-	return isStored, isAccepted, err
+	return stop, isAccepted, err
 }
 
 // read catches up with the topic, and then calls use. A topic that does not exist is empty.

@@ -18,7 +18,7 @@ import (
 const idBytes = 6
 
 // BadRecordCause is the Cause of a record that a job cannot process. The reason may quote the record, so it is not stored.
-const BadRecordCause = "a record cannot be processed, for a reason that the job's status or log has"
+const BadRecordCause = "a record cannot be processed (the job's status or log says why)"
 
 // deletedDetail is the Detail of a loss from Deleted.
 const deletedDetail = "deleted"
@@ -104,6 +104,8 @@ type Error struct {
 	Advice string
 
 	id string // empty if the cluster could not be asked
+	// needsLevel says that the stop is not stored, because the cluster lacks the feature level.
+	needsLevel bool
 }
 
 // Error names the loss, and ends with the advice.

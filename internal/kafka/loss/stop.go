@@ -34,6 +34,8 @@ type Stop struct {
 	Job Name   `json:"job"`
 	// Task is set if the job's other tasks do not depend on this one.
 	Task string `json:"task,omitempty"`
+	// Group has the job's offsets. It is empty for a source.
+	Group string `json:"group,omitempty"`
 	// Position, Cause and Remedy are the loss's.
 	Position string `json:"position"`
 	Cause    string `json:"cause"`

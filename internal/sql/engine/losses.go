@@ -119,7 +119,8 @@ func ViewLoss(q *catalog.Query, s materialize.Status) (l loss.Loss, exists bool)
 		l.Cause = s.Failure + "; the view would be computed from the records that its topics have now"
 	case s.Errors > 0:
 		l.Detail = fmt.Sprint("rows ", q.Revision)
-		l.Cause = "its query fails for some rows, which would be left out; a read of the view shows one"
+		l.Cause = fmt.Sprintf("its query fails for %d %s, which would be left out; a read of the view says why", s.Errors,
+			plural(s.Errors, "row"))
 		l.Remedy = "it recovers when a table's row is corrected or deleted"
 	}
 

@@ -218,7 +218,7 @@ func (s *Supervisor) reconcile(ctx context.Context, wanted map[string]*catalog.Q
 		}
 		jobCtx, stop := context.WithCancel(ctx)
 		j := &job{Supervisor: s, query: q, stop: stop, logger: s.o.Logger.With("query", q.ID)}
-		j.losses = loss.NewJob(loss.Options{Name: s.engine.JobOf(q), Group: q.Application, Logger: j.logger})
+		j.losses = loss.NewJob(loss.Options{Name: s.engine.JobOf(q), Group: q.Group(), Logger: j.logger})
 		j.pool, j.below, j.withdraw = s.poolOf(q), writers.below(q), func() {}
 		if j.pool != nil {
 			j.withdraw = j.pool.roster.Expect(q.PooledChangelog())
