@@ -114,6 +114,14 @@ func validateDebezium(c connect.Config) error {
 
 func debeziumOptions(c connect.Config) *sinkOptions {
 	evolves := c.String("schema.evolution") == "basic"
+	listed := func(key, topic, field string) bool {
+		patterns := c.List(key)
+		for i := range patterns {
+			patterns[i] = "(?i)" + patterns[i]
+		}
+		return matchesAny(patterns, field) || matchesAny(patterns, topic+":"+field)
+	}
+
 	return &sinkOptions{
 		database: database.Options{
 			UserKey:      "connection.username",
@@ -142,15 +150,9 @@ func debeziumOptions(c connect.Config) *sinkOptions {
 			return collectionName(c.String(keyCollection), topic, source)
 		},
 		writes: func(topic, field string) bool {
-			listed := func(key string) bool {
-				patterns := c.List(key)
-				for i := range patterns {
-					patterns[i] = "(?i)" + patterns[i]
-				}
-				return matchesAny(patterns, field) || matchesAny(patterns, topic+":"+field)
-			}
-			return (c.String(keyInclude) == "" || listed(keyInclude)) && !listed(keyExclude)
+			return (c.String(keyInclude) == "" || listed(keyInclude, topic, field)) && !listed(keyExclude, topic, field)
 		},
+		excludes: func(topic, field string) bool { return listed(keyExclude, topic, field) },
 	}
 }
 

@@ -119,16 +119,19 @@ func (l *layout) errKeys(problem string) error {
 }
 
 func (l *layout) describeKeys() string {
+	return fmt.Sprintf("the records' key is %s, and %s", database.UniqueKey{Columns: l.keyColumns()}, describeUniqueKeys(l.shape))
+}
+
+func describeUniqueKeys(shape *database.Shape) string {
 	var keys []string
-	for _, key := range l.shape.Keys {
+	for _, key := range shape.Keys {
 		keys = append(keys, key.String())
 	}
 
-	table := "the table shows no unique key"
-	if len(keys) > 0 {
-		table = "the table has a unique key on " + strings.Join(keys, " and on ")
+	if len(keys) == 0 {
+		return "the table shows no unique key"
 	}
-	return fmt.Sprintf("the records' key is %s, and %s", database.UniqueKey{Columns: l.keyColumns()}, table)
+	return "the table has a unique key on " + strings.Join(keys, " and on ")
 }
 
 func (l *layout) keyColumns() (names []string) {

@@ -21,6 +21,8 @@ type layout struct {
 	// shape and fit are known once the table is prepared.
 	shape *database.Shape
 	fit   keyFit
+	// mismatch says why the table does not suit an implied operation. Such a layout is not prepared, and writes nothing.
+	mismatch string
 	// anySpelling is set in the copies that inAnySpelling makes.
 	anySpelling bool
 }

@@ -33,6 +33,10 @@ func (t *sinkTask) optionsFor(ctx context.Context, c change) (*sinkOptions, erro
 		return nil, err
 	}
 
+	return t.variant(m), nil
+}
+
+func (t *sinkTask) variant(m mode) *sinkOptions {
 	if t.variants[m] == nil {
 		variant := *t.sinkOptions
 		variant.insertMode = m.insert
@@ -40,7 +44,7 @@ func (t *sinkTask) optionsFor(ctx context.Context, c change) (*sinkOptions, erro
 		t.variants[m] = &variant
 	}
 
-	return t.variants[m], nil
+	return t.variants[m]
 }
 
 // appends reports whether the user has asked for a new row for each record.
@@ -56,13 +60,7 @@ func (t *sinkTask) modeOf(ctx context.Context, c change) (m mode, err error) {
 		}
 	}
 
-	switch {
-	case m.key != modeAuto:
-	case m.insert == opInsert && t.deletes != enabled:
-		m.key = keyFromNothing
-	default:
-		m.key = keyFromKey
-	}
+	m = t.withKey(m.insert)
 
 	// The user has not asked for this key, so the record is not to blame.
 	isUsable := hasStructKey(c.record) || c.record.KeySchema != nil && len(t.keyFields) == 1
@@ -73,6 +71,18 @@ func (t *sinkTask) modeOf(ctx context.Context, c change) (m mode, err error) {
 	}
 
 	return m, nil
+}
+
+// withKey returns an insert mode with the source of the key that goes with it.
+func (o *sinkOptions) withKey(insert string) mode {
+	switch {
+	case o.keyMode != modeAuto:
+		return mode{insert: insert, key: o.keyMode}
+	case insert == opInsert && o.deletes != enabled:
+		return mode{insert: insert, key: keyFromNothing}
+	}
+
+	return mode{insert: insert, key: keyFromKey}
 }
 
 // chooseInsertMode returns opUpsert if a record replaces the earlier ones with its key, and otherwise opInsert.

@@ -83,6 +83,8 @@ type sinkOptions struct {
 	tableName func(topic string, source *connect.Struct) (string, error)
 	// writes reports whether a field that is not in the primary key is written.
 	writes func(topic, field string) bool
+	// excludes reports whether the user has named a field as one to leave out. It is nil if the sink has no such setting.
+	excludes func(topic, field string) bool
 }
 
 // keyNames are the keys, or the settings, that errors suggest.

@@ -27,6 +27,8 @@ type sinkTask struct {
 	policies map[string]string // the cleanup.policy of each topic
 	ignored  connect.Tally[ignored]
 	rounding rounding
+	// topicKeys has the names in the last primary key of each topic.
+	topicKeys map[string][]string
 	// hadGaps is set if a record of the last batch had an unavailable value.
 	hadGaps bool
 	// dependsOnOrder is set once the task has met a table that may refuse an old change.
@@ -58,6 +60,7 @@ func openSink(ctx context.Context, env connect.SinkEnv, o *sinkOptions) (connect
 		layouts:     map[layoutKey]*layout{},
 		variants:    map[mode]*sinkOptions{},
 		policies:    map[string]string{},
+		topicKeys:   map[string][]string{},
 		rounding:    rounding{env: env.Env},
 	}, nil
 }
@@ -84,7 +87,7 @@ func (t *sinkTask) put(ctx context.Context, records []connect.Record) error {
 	var skipped []ignored
 	t.hadGaps = false
 	for i := range records {
-		r, err := t.rowOf(ctx, &records[i])
+		r, err := t.rowOf(ctx, &records[i], records[i+1:])
 		if bad, ok := errors.AsType[badRecord](err); ok {
 			r = row{refusal: bad.error}
 		} else if reason, ok := errors.AsType[ignored](err); ok {
@@ -124,7 +127,8 @@ func (t *sinkTask) NeedsCommit() bool { return t.hadGaps || t.dependsOnOrder }
 // Close implements connect.SinkTask.
 func (t *sinkTask) Close() error { return t.db.Close() }
 
-func (t *sinkTask) rowOf(ctx context.Context, r *connect.Record) (row, error) {
+// rowOf returns what a record writes. later is the rest of its batch.
+func (t *sinkTask) rowOf(ctx context.Context, r *connect.Record, later []connect.Record) (row, error) {
 	c, err := t.changeOf(r)
 	if err != nil {
 		return row{}, err
@@ -138,23 +142,57 @@ func (t *sinkTask) rowOf(ctx context.Context, r *connect.Record) (row, error) {
 		c.operation = o.insertMode
 	}
 
-	key := o.layoutKeyOf(c)
-	l := t.layouts[key]
-	if l == nil {
-		if l, err = newLayout(t.db, o, c); err != nil {
-			return row{}, err
-		}
-		if err := l.prepareTable(ctx, t.env.Logger); err != nil {
-			return row{}, err
+	l, err := t.layoutOf(ctx, o, c, later)
+	if err != nil {
+		return row{}, err
+	}
+
+	if l.mismatch != "" {
+		if !c.addsRow() {
+			return row{}, t.errMismatch(l, c)
 		}
 
-		if len(t.layouts) >= maxLayouts {
-			clear(t.layouts)
+		c.operation = opInsert
+		if l, err = t.layoutOf(ctx, t.variant(t.withKey(opInsert)), c, later); err != nil {
+			return row{}, err
 		}
-		t.layouts[key] = l
-		t.dependsOnOrder = t.dependsOnOrder || l.dependsOnOrder()
 	}
 	return l.rowOf(c.record, t.detector.GapsOf(r), &t.rounding, t.differences)
+}
+
+// layoutOf returns the layout for a change, and prepares its table unless the layout has a mismatch.
+func (t *sinkTask) layoutOf(ctx context.Context, o *sinkOptions, c change, later []connect.Record) (*layout, error) {
+	// Only the table as it is now may stop the task, or allow a truncation.
+	key := o.layoutKeyOf(c)
+	if l := t.layouts[key]; l != nil && c.operation != opTruncate && (l.mismatch == "" || c.addsRow()) {
+		return l, nil
+	}
+
+	l, err := newLayout(t.db, o, c)
+	if err != nil {
+		return nil, err
+	}
+	if l.keys > 0 {
+		t.topicKeys[c.record.Topic] = l.keyColumns()
+	}
+
+	if t.isImplied(c.operation) {
+		if l.mismatch, err = t.keyMismatch(ctx, l, c, later); err != nil {
+			return nil, err
+		}
+	}
+	if l.mismatch == "" {
+		if err := l.prepareTable(ctx, t.env.Logger); err != nil {
+			return nil, err
+		}
+		t.dependsOnOrder = t.dependsOnOrder || l.dependsOnOrder()
+	}
+
+	if len(t.layouts) >= maxLayouts {
+		clear(t.layouts)
+	}
+	t.layouts[key] = l
+	return l, nil
 }
 
 // count counts an ignored record, and warns if the target now differs from the source.
