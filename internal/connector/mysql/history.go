@@ -30,6 +30,9 @@ type history struct {
 	Unlogged *string `json:"unlogged,omitempty"`
 	// Vacant has the last captured names that have lost their tables, and got no other. Their topics still have the old rows.
 	Vacant []debezium.TableName `json:"vacant,omitempty"`
+	// Vacated has captured names that lost their tables under release 0.7, which kept a name here when it got another table.
+	// So each may be vacant or not, until a statement or a row shows which.
+	Vacated []debezium.TableName `json:"vacated,omitempty"`
 	// Dropped has the last columns that were dropped from captured tables. Their topics still have their values.
 	Dropped []string `json:"dropped,omitempty"`
 	// Filters is the checksum of the filters with which the log was read. Older offsets lack it.
@@ -120,15 +123,22 @@ func (h *history) create(name debezium.TableName) {
 func (h *history) fill(name debezium.TableName) {
 	isName := func(other debezium.TableName) bool { return other == name }
 	h.Vacant = slices.DeleteFunc(h.Vacant, isName)
+	h.Vacated = slices.DeleteFunc(h.Vacated, isName)
 	h.Empty = slices.DeleteFunc(h.Empty, isName)
 }
 
 func (h *history) isVacant(name debezium.TableName) bool { return slices.Contains(h.Vacant, name) }
 func (h *history) isEmpty(name debezium.TableName) bool  { return slices.Contains(h.Empty, name) }
 
+// mayBeVacant is as good as isVacant for a statement that only succeeds if the name is free.
+func (h *history) mayBeVacant(name debezium.TableName) bool {
+	return h.isVacant(name) || slices.Contains(h.Vacated, name)
+}
+
 func (h *history) clone() history {
 	c := *h
 	c.Vacant = slices.Clone(h.Vacant)
+	c.Vacated = slices.Clone(h.Vacated)
 	c.Dropped = slices.Clone(h.Dropped)
 	c.Empty = slices.Clone(h.Empty)
 	return c

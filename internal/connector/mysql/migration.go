@@ -68,11 +68,22 @@ func (d *decoder) followUnlogged(e binlog.Event, s ddl.Statement, name debezium.
 
 func (d *decoder) followCreate(ctx context.Context, e binlog.Event, s ddl.Statement, h *history, b *debezium.Batch) error {
 	name := debezium.TableName(s.Targets[0].Name)
-	replaces := s.Replaces || h.isVacant(name)
-	if s.Conditional && !replaces || d.isWritten() { // the table may exist
+	if d.isWritten() {
 		return nil
 	}
 
+	if s.Conditional && !s.Replaces && !h.isVacant(name) { // the table may exist
+		if !h.mayBeVacant(name) || !d.affects(ddl.Name(name)) {
+			return nil
+		}
+
+		// A truncation would be false if the table did exist.
+		h.fill(name)
+		return d.lose(e, name, fmt.Sprintf("the table %s was once dropped or renamed, so CREATE TABLE IF NOT EXISTS may have "+
+			"made a new one, while its topic keeps the old rows", name))
+	}
+
+	replaces := s.Replaces || h.mayBeVacant(name)
 	h.fill(name)
 	if d.captures(name) && s.Unlogged == "" {
 		h.create(name)
@@ -160,7 +171,7 @@ func (d *decoder) followKey(e binlog.Event, t *table) error {
 
 func (d *decoder) followRename(e binlog.Event, t ddl.Target, later []ddl.Target, h *history) error {
 	from, to := debezium.TableName(t.Name), debezium.TableName(t.NewName)
-	wasEmpty, isSwap := h.isEmpty(from), h.isVacant(to)
+	wasEmpty, isSwap := h.isEmpty(from), h.mayBeVacant(to)
 	d.leave(e, from, later, h)
 	h.fill(to)
 
