@@ -384,3 +384,28 @@ func TestGeneratedColumnsDoNotBreakTheApplicationsUpdates(t *testing.T) {
 	f.Set("table.include.list=public.stored", "publication.name=older")
 	f.Fails(f.Open(f.Env()), "public.stored", "publish_generated_columns")
 }
+
+func TestTheStopAtATableWithoutAKeyPromisesNoCopy(t *testing.T) {
+	stop := func(t *testing.T) *fixture {
+		f := newFixture(t, "table.include.list=public.items")
+		f.exec(items, "CREATE TABLE loose (n int)", "ALTER TABLE loose REPLICA IDENTITY FULL", "INSERT INTO loose VALUES (1)")
+		f.Drain()
+		f.Crash()
+
+		f.Set("table.include.list=public.items,public.loose")
+		f.Stops("cannot copy public.loose", "stay missing", "add a primary key", "--surrogate-key")
+		return f
+	}
+
+	t.Run("accepted", func(t *testing.T) {
+		f := stop(t)
+		f.Accept()
+		f.Expect(f.DrainSnapshots(), "")
+		f.Shows("its rows were not copied")
+	})
+	t.Run("given a key", func(t *testing.T) {
+		f := stop(t)
+		f.exec("ALTER TABLE loose ADD PRIMARY KEY (n)")
+		f.Expect(f.Until(1), "r[1]")
+	})
+}

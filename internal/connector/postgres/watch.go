@@ -385,7 +385,12 @@ func (w *watcher) report(d *drift) {
 		if loss.table != nil {
 			name = loss.table.name()
 		}
-		w.events.Differences.Warn(name, loss.reason+"; deleted rows may remain", "event", "connect_changes_missed")
+
+		effect := "; deleted rows may remain"
+		if loss.isKeyless() {
+			effect = "; its rows were not copied, so its topic may differ from it; " + copyBySurrogate
+		}
+		w.events.Differences.Warn(name, loss.reason+effect, "event", "connect_changes_missed")
 	}
 
 	for _, n := range d.remarks {
@@ -428,19 +433,38 @@ func (d *drift) refuseLosses() error {
 		return &gapError{d.losses[0].reason}
 	}
 
-	var reasons, positions []string
+	var reasons, positions, keyless []string
 	for _, loss := range d.losses {
 		reasons = append(reasons, loss.reason)
 		positions = append(positions, loss.position)
+		if loss.isKeyless() {
+			keyless = append(keyless, loss.table.name().String())
+		}
+	}
+
+	effect := ", so the topics may keep rows that the tables no longer have"
+	remedy := debezium.AfterLoss
+	if len(keyless) > 0 {
+		effect = ", so the topics may differ from the tables"
+		remedy = "the task cannot copy " + list(keyless) + " without a key, so once the loss is accepted, the rows that the " +
+			"log lacks stay missing; to get them, add a primary key and restart the task, or accept the loss and " + copyBySurrogate
+	}
+	if len(keyless) > 0 && len(keyless) < len(d.losses) {
+		remedy += "; the task copies the other tables again, but other copies may keep deleted rows"
 	}
 
 	return d.events.Lose(connect.Loss{
 		Position: list(positions),
-		Cause: strings.Join(reasons[:min(len(reasons), 5)], "; ") +
-			", so the topics may keep rows that the tables no longer have",
-		Remedy: debezium.AfterLoss,
+		Cause:    strings.Join(reasons[:min(len(reasons), 5)], "; ") + effect,
+		Remedy:   remedy,
 	})
 }
+
+// copyBySurrogate is the way to get the rows of a table without a key.
+const copyBySurrogate = "run klamm connect snapshot with --surrogate-key and a unique column without nulls"
+
+// isKeyless reports whether a loss is of a table that the task cannot copy by itself.
+func (n notice) isKeyless() bool { return n.table != nil && !n.table.Keyed }
 
 // refuseOmissions only warns of those that the user accepts.
 func (s *server) refuseOmissions(omissions []omission) (err error) {
