@@ -87,10 +87,12 @@ func deviantType(config connect.Config, name string) string {
 		return "char"
 	case "json", "jsonb":
 		return "json"
+	case "bit", "varbit":
+		return "bit"
 	case "citext", "inet", "cidr", "ltree", "int4range", "int8range", "numrange", "daterange", "tsrange", "tstzrange":
 		return name
-	case "interval":
-		if config.String(keyIntervalMode) != "string" {
+	case "interval": // by default, the task stops at a month
+		if config.String(keyIntervalMode) == "numeric" {
 			return name
 		}
 	}

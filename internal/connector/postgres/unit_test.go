@@ -159,3 +159,17 @@ func TestASnapshotSeesTransactionsAcrossAWraparound(t *testing.T) {
 		}
 	}
 }
+
+func TestAnIntervalDeviatesOnlyIfMonthsAreAveraged(t *testing.T) {
+	for mode, want := range map[string]string{"": "", "string": "", "numeric": "interval"} {
+		properties := map[string]string{"database.hostname": "localhost", "database.user": "u", "database.dbname": "d", "topic.prefix": "p"}
+		if mode != "" {
+			properties[keyIntervalMode] = mode
+		}
+
+		config, err := Source{}.Definition().Parse(properties)
+		if got := deviantType(config, "interval"); err != nil || got != want {
+			t.Errorf("mode %q: got %q and %v, want %q", mode, got, err, want)
+		}
+	}
+}

@@ -42,6 +42,9 @@ func deviationOf(databaseType string) deviation {
 	case format.JSONType:
 		return deviation{comparisons | plan.Equates, "is JSON in the database, but is compared as text here; " +
 			"take the value with ->> and cast it"}
+	case format.BitsType:
+		return deviation{comparisons | plan.Equates, "is a string of bits in the database, but is compared as bytes here, " +
+			"the lowest first; use encode() with 'hex' on it"}
 	case format.DurationType:
 		return deviation{^plan.Use(0), "is an interval whose events count a month as 30.4375 days; if it has months, " +
 			"set the connector's interval.handling.mode=string, and copy the table again"}
@@ -66,8 +69,8 @@ func (x *execution) checkCapturedTypes(p *plan.Plan) error {
 
 		// Only an interval has other values. The others need no request unless the query works with them.
 		t := column.Source.Columns[column.Index].Type
-		isText := t.Has(types.KindString) || t.Has(types.KindJSON)
-		if uses == 0 || !t.Has(types.KindInterval) && (!isText || uses == plan.Returns) {
+		mayDiffer := t.Has(types.KindString) || t.Has(types.KindJSON) || t.Has(types.KindBytes)
+		if uses == 0 || !t.Has(types.KindInterval) && (!mayDiffer || uses == plan.Returns) {
 			continue
 		}
 

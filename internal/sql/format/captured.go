@@ -34,6 +34,7 @@ const (
 	CaselessType = "citext"
 	JSONType     = "json"
 	DurationType = "interval"
+	BitsType     = "bit"
 )
 
 func databaseType(s *connect.Schema) string {
@@ -44,6 +45,8 @@ func databaseType(s *connect.Schema) string {
 		return EnumType
 	case s.Name == "io.debezium.data.Json":
 		return JSONType
+	case s.Name == "io.debezium.data.Bits":
+		return BitsType
 	case s.Name == microDuration:
 		return DurationType
 	}
