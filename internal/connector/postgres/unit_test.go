@@ -162,7 +162,9 @@ func TestASnapshotSeesTransactionsAcrossAWraparound(t *testing.T) {
 
 func TestAnIntervalDeviatesOnlyIfMonthsAreAveraged(t *testing.T) {
 	for mode, want := range map[string]string{"": "", "string": "", "numeric": "interval"} {
-		properties := map[string]string{"database.hostname": "localhost", "database.user": "u", "database.dbname": "d", "topic.prefix": "p"}
+		properties := map[string]string{
+			"database.hostname": "localhost", "database.user": "u", "database.dbname": "d", "topic.prefix": "p",
+		}
 		if mode != "" {
 			properties[keyIntervalMode] = mode
 		}

@@ -447,7 +447,8 @@ func (d *drift) refuseLosses() error {
 	if len(keyless) > 0 {
 		effect = ", so the topics may differ from the tables"
 		remedy = "the task cannot copy " + list(keyless) + " without a key, so once the loss is accepted, the rows that the " +
-			"log lacks stay missing; to get them, add a primary key and restart the task, or accept the loss and " + copyBySurrogate
+			"log lacks stay missing; to get them, add a primary key and restart the task, or accept the loss and " +
+			copyBySurrogate
 	}
 	if len(keyless) > 0 && len(keyless) < len(d.losses) {
 		remedy += "; the task copies the other tables again, but other copies may keep deleted rows"
