@@ -117,16 +117,17 @@ func TestHealthKnowsTheQueriesOfAServerBesideABroker(t *testing.T) {
 	t.Parallel()
 	d := startDevWithServices(t)
 	script := filepath.Join(t.TempDir(), "q.sql")
-	statements := `CREATE STREAM e (k STRING) WITH (KAFKA_TOPIC='e', VALUE_FORMAT='JSON', PARTITIONS=1);
+	statements := `SET 'ksql.fail.on.deserialization.error'='false';
+		CREATE STREAM e (k STRING) WITH (KAFKA_TOPIC='e', VALUE_FORMAT='JSON', PARTITIONS=1);
 		CREATE STREAM a AS SELECT * FROM e;`
 	if err := os.WriteFile(script, []byte(statements), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	d.mustRun("sql -f " + script + " --server " + d.urls[services.SQL])
 	d.mustRun("produce e --file " + script) // no line of it is JSON
-	d.awaitPage("http://"+d.node+"/metrics", 200, "klamm_sql_skipped_records_total 2")
+	d.awaitPage("http://"+d.node+"/metrics", 200, "klamm_sql_skipped_records_total 3")
 
-	if out := d.mustRun("cluster health"); !strings.Contains(out, "has skipped 2 unreadable records") {
+	if out := d.mustRun("cluster health"); !strings.Contains(out, "has skipped 3 unreadable records") {
 		t.Error(out)
 	}
 }

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -40,20 +42,31 @@ func flagText(err error) string {
 
 // valueText describes what is wrong with a flag's value.
 func valueText(err *pflag.InvalidValueError) string {
-	kind := "a whole number"
+	kind, text := "", err.GetValue()
+
+	// The library's own errors for its types do not say whether a number is too large.
+	var cause error
 	switch t := err.GetFlag().Value.Type(); {
 	case t == "bool":
 		kind = "true or false"
+		_, cause = strconv.ParseBool(text)
 	case strings.HasPrefix(t, "float"):
 		kind = "a number"
-	case strings.HasPrefix(t, "uint"):
+		_, cause = strconv.ParseFloat(text, 64)
+	case slices.Contains([]string{"uint", "uint16", "uint32", "uint64"}, t):
 		kind = "a whole number, 0 or greater"
+		_, cause = strconv.ParseUint(text, 0, 64)
+	case slices.Contains([]string{"int", "int16", "int32", "int64"}, t):
+		kind = "a whole number"
+		_, cause = strconv.ParseInt(text, 0, 64)
+		cause = cmp.Or(cause, strconv.ErrRange) // of a narrower type
 	}
-	switch cause := err.Unwrap(); {
+
+	switch cause = cmp.Or(cause, err.Unwrap()); {
 	case errors.Is(cause, strconv.ErrRange):
 		return "out of range"
 	case errors.Is(cause, strconv.ErrSyntax):
-		return "not " + kind
+		return "not " + cmp.Or(kind, "a whole number")
 	default:
 		return cause.Error()
 	}

@@ -77,6 +77,10 @@ func TestEveryEventIsInTheBook(t *testing.T) {
 				names = eventsIn(n.Args)
 			case *ast.CompositeLit:
 				names = eventsIn(n.Elts)
+			case *ast.KeyValueExpr: // event: "connect_time_cut"
+				if id, ok := n.Key.(*ast.Ident); ok && id.Name == "event" && literal(n.Value) != "" {
+					names = append(names, literal(n.Value))
+				}
 			case *ast.AssignStmt: // level, event := slog.LevelWarn, "connection_closed"
 				for i, l := range n.Lhs {
 					if id, ok := l.(*ast.Ident); ok && id.Name == "event" && len(n.Rhs) == len(n.Lhs) {

@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // ReadSavedJSON reads a file of JSON that Klamm has written. Its writer has no limit, so a regular file may exceed
@@ -88,5 +89,10 @@ func ExplainJSON(err error) error {
 func JSONField(mismatch *json.UnmarshalTypeError) string {
 	isIndex := func(name string) bool { return strings.Trim(name, "0123456789") == "" }
 	names := slices.DeleteFunc(strings.Split(mismatch.Field, "."), isIndex)
+
+	// The path may begin with the embedded structs that lead to the field.
+	for len(names) > 1 && unicode.IsUpper(rune(names[0][0])) {
+		names = names[1:]
+	}
 	return strings.Join(names, ".")
 }

@@ -3,8 +3,10 @@ package keystore
 import (
 	"bytes"
 	"crypto"
+	"crypto/sha1"
 	"crypto/x509"
 	"fmt"
+	"slices"
 	"strings"
 
 	jks "github.com/pavlo-v-chernykh/keystore-go/v4"
@@ -12,15 +14,18 @@ import (
 
 // parseJKS reads a store in Java's older format. Its keys are in the order of their aliases.
 func parseJKS(data []byte, password string) (*store, error) {
-	file := jks.New(jks.WithOrderedAliases())
-	// The library has all entries when it compares the checksum, and has no error value for a mismatch.
-	switch err := file.Load(bytes.NewReader(data), latin1(password)); {
-	case err == nil:
-	case !strings.Contains(err.Error(), "invalid digest"):
-		return nil, fmt.Errorf("the JKS file is damaged: %w", err)
-	case password != "":
-		return nil, ErrPassword
+	if password == "" {
+		data = withoutPassword(data)
 	}
+
+	file := jks.New(jks.WithOrderedAliases())
+	switch err := file.Load(bytes.NewReader(data), latin1(password)); {
+	case err != nil && strings.Contains(err.Error(), "invalid digest"): // the library has no error value for that
+		return nil, ErrPassword
+	case err != nil:
+		return nil, fmt.Errorf("the JKS file is damaged: %w", err)
+	}
+
 	s := &store{format: "JKS"}
 	for _, alias := range file.Aliases() {
 		if entry, err := file.GetTrustedCertificateEntry(alias); err == nil {
@@ -49,6 +54,16 @@ func parseJKS(data []byte, password string) (*store, error) {
 		})
 	}
 	return s, nil
+}
+
+// withoutPassword returns a store with the checksum that an empty password gives. Java ignores the checksum if it has no
+// password, but the library always compares it.
+func withoutPassword(data []byte) []byte {
+	const salt = "Mighty Aphrodite" // the format's
+
+	body := data[:max(len(data)-sha1.Size, 0)]
+	sum := sha1.Sum(slices.Concat([]byte(salt), body))
+	return slices.Concat(body, sum[:])
 }
 
 // latin1 returns a password with one byte for each character, which the library widens to Java's characters.

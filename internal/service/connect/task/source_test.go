@@ -16,7 +16,7 @@ func TestASourcePositionUsesTheNearestOffsetOfItsPartition(t *testing.T) {
 		`source partition {"file":"a"}, number 2 in the batch up to offset {"position":7}`,
 		`source partition {"file":"a"}, offset {"position":7}`,
 	} {
-		if got := sourcePosition(records, i); got != want {
+		if got, _ := sourcePosition(records, i); got != want {
 			t.Errorf("record %d: got %s, want %s", i, got, want)
 		}
 	}
