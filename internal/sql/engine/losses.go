@@ -53,6 +53,10 @@ func (x *execution) checkWriters(p *plan.Plan) error {
 
 	stored := x.storedStops()
 	for _, q := range writers {
+		if q.Paused {
+			x.warn(fmt.Sprintf("%s is not current, because query %s is paused", q.Plan.Sink.Noun(), q.ID))
+		}
+
 		if i := slices.IndexFunc(stored, func(s loss.Stop) bool { return s.Job == x.JobOf(q) }); i >= 0 {
 			return sqlstate.DataException.Errorf("%s is incomplete, because %v", q.Plan.Sink.Noun(), stored[i])
 		}
