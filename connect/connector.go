@@ -33,7 +33,8 @@ type Env struct {
 	Config Config
 	// Logger names the connector and the task in each event.
 	Logger *slog.Logger
-	// DryRun is set for a [Checker], and by "klamm connect check". The connector must then create, change and acknowledge nothing.
+	// DryRun is set for a [Checker], and by "klamm connect check". The connector must then create, change and acknowledge
+	// nothing.
 	DryRun bool
 	// CheckPath returns an error unless the worker lets connectors use a local file. Call it before opening a configured path.
 	CheckPath func(path string) error
@@ -79,9 +80,9 @@ type Splitter interface {
 	Split(ctx context.Context, env Env, maxTasks int) ([]map[string]string, error)
 }
 
-// Checker is a connector that can be tested. "klamm connect check" does that, and so does a worker before it stores or validates a
-// configuration. The worker refuses the configuration for any error except an outage (see [Retriable]) or fs.ErrNotExist, so a task
-// must still guard against what would do harm. A [*KeyError] is shown beside its key.
+// Checker is a connector that can be tested. "klamm connect check" does that, and so does a worker before it stores or
+// validates a configuration. The worker refuses the configuration for any error except an outage (see [Retriable]) or
+// fs.ErrNotExist, so a task must still guard against what would do harm. A [*KeyError] is shown beside its key.
 type Checker interface {
 	// Check connects to the other system and verifies the rights that the tasks need. It changes nothing, and must work
 	// while tasks of the same connector run.

@@ -40,8 +40,8 @@ type TableEvent struct {
 	// the copy differs.
 	Key []string
 	// Types is for TableDescribed too, and is nil if the task does not tell. It has the database's type of each column that
-	// compares otherwise than its values in the events do. SQL knows "enum", "char", "citext", "json", "bit", and "interval"
-	// for a number that averages months. It takes any other name for a type with another order than its text.
+	// compares otherwise than its values in the events do. SQL knows "enum", "char", "citext", "json", "bit", "timetz", and
+	// "interval" for a number that averages months. It takes any other name for a type with another order than its text.
 	Types map[string]string
 	// Families is for TableTyped. It has a word such as "text" or "number" for each column. If that changes, readers who have
 	// declared the old type would convert or compare the new values wrongly.

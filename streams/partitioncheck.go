@@ -69,7 +69,8 @@ func newPartitionCheck(t *task.Task, topic *task.Topic) *partitionCheck {
 // observe takes the key of a record, which is not null. window is nil unless only a part of the key decides its partition.
 func (c *partitionCheck) observe(key []byte, window partitionKeyer) {
 	c.keys++
-	if c.keys > keySampleInterval && c.keys%keySampleInterval != 0 || len(key) == 0 || c.isAccepted { // librdkafka spreads empty keys
+	isSample := c.keys <= keySampleInterval || c.keys%keySampleInterval == 0
+	if !isSample || len(key) == 0 || c.isAccepted { // librdkafka spreads empty keys
 		return
 	}
 

@@ -63,7 +63,7 @@ func checkCarried(b *Builder, topic string, s *refSerde) {
 	}
 }
 
-// checkExchanged is for a topic that other programs write or read. It refuses a type of which JSON has no field at all, and
+// checkExchanged is for a topic that other programs write or read. It refuses a type without any exported field, and
 // warns about keys that probably do not fit.
 func checkExchanged(b *Builder, topic string, use jsonUse, keys, values *refSerde) {
 	key := keys.json

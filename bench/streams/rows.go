@@ -104,8 +104,9 @@ func (b *bench) measureRestore(ctx context.Context) error {
 
 		// An application stops at state without offsets, so the made-up changelog needs some.
 		var offsets kadm.Offsets
+		metadata := new(taskmeta.Metadata).Encode()
 		for partition := range int32(contest.Partitions) {
-			offsets.Add(kadm.Offset{Topic: "few", Partition: partition, LeaderEpoch: -1, Metadata: new(taskmeta.Metadata).Encode()})
+			offsets.Add(kadm.Offset{Topic: "few", Partition: partition, LeaderEpoch: -1, Metadata: metadata})
 		}
 		if err := b.Admin.CommitAllOffsets(ctx, id, offsets); err != nil {
 			return contest.Cost{}, err

@@ -130,7 +130,7 @@ func (r *run) cleanup() {
 }
 
 // expireOffsets drops the offsets that nobody has used for offsets.retention.minutes,
-// except those of jobs, and reports whether none are left.
+// unless they belong to a job, and reports whether none are left.
 func (r *run) expireOffsets(g anyGroup) bool {
 	id := g.common().id
 	offsets := r.m.offsets.groups[id]

@@ -81,7 +81,7 @@ func List(ctx context.Context, cl *client.Client) ([]Stop, error) {
 	return all, nil
 }
 
-// Find returns the stop with an id, or all those of the jobs with a name.
+// Find returns the stop with an id, or the stops of all jobs with a name.
 func Find(all []Stop, idOrJob string) ([]Stop, error) {
 	found := slices.DeleteFunc(slices.Clone(all), func(s Stop) bool { return s.ID != idOrJob && !s.IsCalled(idOrJob) })
 	if len(found) == 0 {

@@ -17,7 +17,8 @@ type change struct {
 	event *connect.Struct
 }
 
-// ignored says that a record changes no table. It names the key with which the user has asked for that, or is empty if nothing is lost.
+// ignored says that a record changes no table. It names the key with which the user has asked for that, or is empty if nothing
+// is lost.
 type ignored string
 
 func (i ignored) Error() string { return "ignored without " + string(i) }

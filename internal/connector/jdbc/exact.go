@@ -15,7 +15,8 @@ import (
 // inexact is a way in which a source's field would differ from its column.
 type inexact struct{ event, problem, remedy string }
 
-// checkExact returns an error if the value for column i of the current row differs from the database's, unless the user accepts that.
+// checkExact returns an error if the value for column i of the current row differs from the database's, unless the user accepts
+// that.
 func (r *result) checkExact(i int, value any) error {
 	found := r.findInexact(i, value)
 	if found == nil {

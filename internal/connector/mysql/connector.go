@@ -92,7 +92,8 @@ func (s Source) Definition() connect.Definition {
 			Doc: "A number that no server, replica or other connector uses.",
 		},
 		{
-			Name: keyTLSMode, Doc: "Whether the connection needs TLS, and what it verifies. By default verify_identity, and preferred on loopback.",
+			Name:   keyTLSMode,
+			Doc:    "Whether the connection needs TLS, and what it verifies. By default verify_identity, and preferred on loopback.",
 			Values: []string{"disabled", "preferred", "required", "verify_ca", "verify_identity", "disable", "trust", "verify-ca", "verify-full"},
 		},
 		{

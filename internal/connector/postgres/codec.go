@@ -89,7 +89,7 @@ func deviantType(config connect.Config, name string) string {
 		return "json"
 	case "bit", "varbit":
 		return "bit"
-	case "citext", "inet", "cidr", "ltree", "int4range", "int8range", "numrange", "daterange", "tsrange", "tstzrange":
+	case "citext", "timetz", "inet", "cidr", "ltree", "int4range", "int8range", "numrange", "daterange", "tsrange", "tstzrange":
 		return name
 	case "interval": // by default, the task stops at a month
 		if config.String(keyIntervalMode) == "numeric" {

@@ -54,7 +54,8 @@ func (Source) Definition() connect.Definition {
 	keys := append(flavor().Keys(), []connect.Key{
 		{Name: keyDatabase, Required: true, Importance: connect.High, Doc: "The database to capture."},
 		{
-			Name: "database.sslmode", Doc: "Whether the connection needs TLS, and what it verifies. By default verify-full, and prefer on loopback.",
+			Name:   "database.sslmode",
+			Doc:    "Whether the connection needs TLS, and what it verifies. By default verify-full, and prefer on loopback.",
 			Values: []string{"disable", "allow", "prefer", "require", "verify-ca", "verify-full"},
 		},
 		{Name: "database.sslrootcert", Doc: "The PEM file with the certificates to trust."},

@@ -38,7 +38,7 @@ type Loss struct {
 	// Err replaces the cause and the position in the job's own error, and may quote a record. It may be nil.
 	Err error
 
-	// changelogs are all those of the job, if the loss is in one of them.
+	// changelogs lists the job's changelogs if the loss is in one of them.
 	changelogs []string
 }
 
@@ -91,7 +91,7 @@ func Position(topic string, partition int32, offset int64) string {
 	return fmt.Sprintf("topic %s, partition %d, offset %d", topic, partition, offset)
 }
 
-// id identifies the loss among those of all jobs.
+// id returns a hash that no other loss has, in this job or another.
 func (l Loss) id(job Name, topicID [16]byte) string {
 	hash := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %x %q %q", job.Kind, job.Name, job.Scope, topicID, l.Position, l.Detail))
 	return hex.EncodeToString(hash[:idBytes])

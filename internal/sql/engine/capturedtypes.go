@@ -45,6 +45,9 @@ func deviationOf(databaseType string) deviation {
 	case format.BitsType:
 		return deviation{comparisons | plan.Equates, "is a string of bits in the database, but is compared as bytes here, " +
 			"the lowest first; use encode() with 'hex' on it"}
+	case format.ZonedTimeType:
+		return deviation{comparisons | plan.Equates, "is a time with a zone in the database, but is text in UTC here, without " +
+			"its zone; compare substr() of it with a time in UTC"}
 	case format.DurationType:
 		return deviation{^plan.Use(0), "is an interval whose events count a month as 30.4375 days; if it has months, " +
 			"set the connector's interval.handling.mode=string, and copy the table again"}

@@ -83,7 +83,8 @@ func (p *Pending) add(topicID [16]byte, records []*kgo.Record) error {
 
 // Commit writes the pending rows, all or none, and discards them either way. Later queries see them.
 //
-// Several rows need a Kafka transaction. If the user lacks the right for one, and mayWritePlainly is set, they are written without.
+// Several rows need a Kafka transaction. If the user lacks the right for one, and mayWritePlainly is set, they are written
+// without.
 func (s *Session) Commit(ctx context.Context, mayWritePlainly bool) error {
 	rows := s.Pending.rows
 	defer s.Pending.Truncate(0)

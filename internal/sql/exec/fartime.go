@@ -42,8 +42,8 @@ func farTimeWarning(r *reader, row types.Row, columns []int) error {
 	return nil
 }
 
-// checkTimeUnits returns an error if a number has given a row a time that seems to count another unit. The times of a database and
-// of a query's result are known to be right, and so is one that its record spells out.
+// checkTimeUnits returns an error if a number has given a row a time that seems to count another unit. The times of a database
+// and of a query's result are known to be right, and so is one that its record spells out.
 func (r *reader) checkTimeUnits(record *kgo.Record, row types.Row) error {
 	if r.HasChangeEvents() || r.Derived || r.Materialized {
 		return nil

@@ -29,12 +29,13 @@ type Captured struct {
 
 // The types of a database that compare otherwise than the columns that they become. Connectors use the same names.
 const (
-	EnumType     = "enum"
-	PaddedType   = "char"
-	CaselessType = "citext"
-	JSONType     = "json"
-	DurationType = "interval"
-	BitsType     = "bit"
+	EnumType      = "enum"
+	PaddedType    = "char"
+	CaselessType  = "citext"
+	JSONType      = "json"
+	DurationType  = "interval"
+	BitsType      = "bit"
+	ZonedTimeType = "timetz"
 )
 
 func databaseType(s *connect.Schema) string {
@@ -47,6 +48,8 @@ func databaseType(s *connect.Schema) string {
 		return JSONType
 	case s.Name == "io.debezium.data.Bits":
 		return BitsType
+	case s.Name == "io.debezium.time.ZonedTime":
+		return ZonedTimeType
 	case s.Name == microDuration:
 		return DurationType
 	}

@@ -6,8 +6,8 @@ package function
 // A materialized view takes a row back by computing it again, so it stops if an operation that it uses has another version
 // than the one that built its state.
 //
-// Two changes have no version, because they stop only the views that they concern. Package incremental looks for a NaN in an older
-// order. And if a value has become an error, taking its row back contradicts the state.
+// Two changes have no version, because they stop only the views that they concern. Package incremental looks for a NaN in an
+// older order. And if a value has become an error, taking its row back contradicts the state.
 type Versions map[string]int
 
 // CurrentVersions returns the versions of this release. A test in package sql fails if a result changes without an entry here.

@@ -22,7 +22,8 @@ import (
 // skewed is a topic that the old release creates with all its partitions on node 1.
 const skewed = "skewed"
 
-// releases are an upgrade from the last release, node by node, the way back, and the raising of the feature levels, which ends it.
+// releases are an upgrade from the last release, node by node, the way back, and the raising of the feature levels, which ends
+// it.
 func releases(from, to string) []fault {
 	r := &release{old: from, next: to}
 	return []fault{

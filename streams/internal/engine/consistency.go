@@ -76,8 +76,9 @@ func (s *session) checkChangelog(ctx context.Context, sl *slot, c *changelog, re
 	case replaced && c.afterLast != w.end: // a topic that was restored has a new id, and the same records
 		return s.in.loseState(ctx, c, "the changelog was replaced by another topic with its name, so the state may differ")
 	case !empty && s.lacksOffsets(sl) && !s.in.db.IsEmpty(&c.store.Spec, c.partition):
-		return s.in.loseState(ctx, c, fmt.Sprintf("a task has state, but its offset in %s has expired, was reset, or belonged "+
-			"to a deleted topic, so records would count twice, or not at all", strings.Join(slices.Sorted(maps.Keys(sl.starts)), " or ")))
+		inputs := strings.Join(slices.Sorted(maps.Keys(sl.starts)), " or ")
+		return s.in.loseState(ctx, c, "a task has state, but its offset in "+inputs+" has expired, was reset, or belonged "+
+			"to a deleted topic, so records would count twice, or not at all")
 	case sameTopic && c.afterLast > w.end && !s.in.o.AtLeastOnce && !s.hasNewOwner(ctx, sl):
 		if w.mirrored { // nobody has chosen these offsets, unlike older ones that an operator puts back
 			return &mirrored.AheadError{Application: s.env.Topology.ApplicationID, Topic: c.topic, Partition: c.partition}

@@ -19,8 +19,8 @@ import (
 // reviewTimeout is how long a request waits for the other system. It leaves time to store the configuration.
 const reviewTimeout = 5 * time.Second
 
-// Review checks the configuration of a built-in connector as "klamm connect check" does, except that it reads no records. Its error
-// joins a *connect.KeyError for each problem. Neither that nor the warnings show a secret.
+// Review checks the configuration of a built-in connector as "klamm connect check" does, except that it reads no records. Its
+// error joins a *connect.KeyError for each problem. Neither that nor the warnings show a secret.
 //
 // An outage of the other system is only a warning: connectors are often deployed before their systems, and changed during an
 // outage. So is a missing file or table, which may come later. A file may also be on another worker's machine.

@@ -67,7 +67,8 @@ func (c *Connector) findMistakes(definition connect.Definition) []mistake {
 }
 
 // findMistakes returns the keys that are one slip away from a defined one, and the transforms and predicates that are not listed.
-// A defined name that ends in "*" stands for a family of keys. isUsed reports whether the connector reads a key that is not defined.
+// A defined name that ends in "*" stands for a family of keys. isUsed reports whether the connector reads a key that is not
+// defined.
 func findMistakes(values map[string]string, defined []string, isUsed func(key string) bool) (found []mistake) {
 	unused := config.SplitList(values[keyUnused])
 	reported := map[string]bool{}

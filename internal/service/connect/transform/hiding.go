@@ -61,7 +61,8 @@ func hiding(config settings, names []string, change partTransform) partTransform
 	}
 }
 
-// isAboutCapture reports whether a schema is one of Debezium's heartbeats, transactions or changes of schemas, which have no rows.
+// isAboutCapture reports whether a schema is one of Debezium's heartbeats, transactions or changes of schemas, which have no
+// rows.
 func isAboutCapture(s *connect.Schema) bool {
 	return s != nil && strings.HasPrefix(s.Name, "io.debezium.connector.")
 }

@@ -219,7 +219,8 @@ func (t *transaction) noteChange(tag string, status *session.Status) {
 	}
 }
 
-// endTransaction ends the transaction, and discards the rows that are still pending. With chain, another with the same access mode follows.
+// endTransaction ends the transaction, and discards the rows that are still pending. With chain, another with the same access
+// mode follows.
 func (c *conn) endTransaction(chain bool) {
 	ended := c.transaction
 	if zone, isLocal := ended.restore[timeZone]; isLocal {
