@@ -36,7 +36,7 @@ test('a query is completed, corrected, run and exported with all its digits', as
   await editor.pressSequentially('SELECT * FROM ord');
   await page.getByRole('option', { name: /ORDERS/ }).click();
   await editor.pressSequentially(' WHERE pri');
-  await expect(page.getByRole('option', { name: /PRICE.*DECIMAL/ })).toBeVisible();
+  await expect(page.getByRole('option', { name: /price.*DECIMAL/ })).toBeVisible();
   await inspect(page, 'sql-completion');
 
   await run(page, 'SELECT 1;\nSELECT id,\n  prise FROM orders');
