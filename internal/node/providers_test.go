@@ -67,9 +67,9 @@ func TestSecretsCannotBeSetWhileTheBrokerRuns(t *testing.T) {
 
 func TestClientsWithoutALoginAreMentionedWhenThereAreACLs(t *testing.T) {
 	for lines, want := range map[string]string{
-		"listeners=PLAINTEXT://127.0.0.1:9092":                            "",
-		"listeners=PLAINTEXT://10.0.0.1:9092":                             "ACLs treat all of them as User:ANONYMOUS",
-		"listeners=PLAINTEXT://10.0.0.1:9092\nsuper.users=User:ANONYMOUS": "anyone who can connect may do anything",
+		"listeners=PLAINTEXT://127.0.0.1:9092":                                                                               "",
+		"listeners=PLAINTEXT://10.0.0.1:9092":                                                                                "ACLs treat all of them as User:ANONYMOUS",
+		"listeners=PLAINTEXT://10.0.0.1:9092\nsuper.users=User:ANONYMOUS":                                                    "anyone who can connect may do anything",
 		"listeners=SASL_SSL://10.0.0.1:9092\nsecurity.inter.broker.protocol=SASL_SSL\nsasl.enabled.mechanisms=SCRAM-SHA-512": "",
 	} {
 		cfg, err := nodeconfig.Read(nodeconfig.Source{File: "f", InsecureListen: true, Data: []byte("node.id=1\nprocess.roles=broker,controller\nlog.dirs=data\nauthorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n" + lines)})

@@ -95,8 +95,8 @@ func New(o Options) (*Client, error) {
 	}
 
 	headers := map[string]string{
-		"X-Amz-Acl":                                   o.ACL,
-		"X-Amz-Server-Side-Encryption":                o.Encryption,
+		"X-Amz-Acl":                    o.ACL,
+		"X-Amz-Server-Side-Encryption": o.Encryption,
 		"X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id": o.KMSKeyID,
 		"X-Amz-Storage-Class":                         o.StorageClass,
 	}
