@@ -119,7 +119,7 @@ test('a sink that has stopped at a bad record continues once its loss is accepte
   await page.goto(klamm.url);
   await expect(stops).toContainText('topic sales, partition 0, offset 0');
   await page.goto(`${klamm.url}/connectors/archive`);
-  await stops.getByRole('button', { name: 'Accept the loss of archive' }).click();
+  await stops.getByRole('button', { name: 'Accept loss of archive' }).click();
 
   const dialog = page.getByRole('dialog');
   await inspect(page, 'connectors-accept-loss');

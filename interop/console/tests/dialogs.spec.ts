@@ -186,10 +186,11 @@ const ofServices: Use[] = [
   { source: 'connectors/Control', path: '/connectors/lines', button: 'Resume', state: connector },
   { source: 'connectors/Control', path: '/connectors/lines', button: 'Delete', state: connector },
   {
-    source: '../ui/Stops', path: '/', button: 'Accept the loss of archive', state: fields('job list', 'job'),
+    source: '../ui/Stops', path: '/', button: 'Accept loss of archive', state: fields('job list', 'job'),
     arrange: output(`echo '{broken' | klamm produce sales
-      printf 'name=archive\\nconnector.class=FileStreamSink\\ntopics=sales\\nvalue.converter=JsonConverter' > archive.properties
-      klamm connect create archive.properties
+      printf '%s\\n' name=archive connector.class=FileStreamSink topics=sales "file=$PWD/archive.txt" \\
+        value.converter=JsonConverter > archive.properties
+      klamm connect create archive.properties || exit
       until klamm job list -o name | grep -q .; do :; done`),
   },
   {

@@ -28,7 +28,7 @@ function Accept({ stop }: { stop: Stop }): ReactNode {
   };
 
   return (
-    <ActionButton action="/stop/accept" label="Accept loss" name={`Accept the loss of ${stop.job}`} kind="small">
+    <ActionButton action="/stop/accept" label="Accept loss" name={`Accept loss of ${stop.job}`} kind="small">
       {(close) => (
         <ActionDialog title={`Let ${stop.kind} ${stop.job} continue`} submit="Accept loss" run={run} onClose={close}
           command={klamm('job accept', [stop.id])} loss={sentence(stop.cause)}>
