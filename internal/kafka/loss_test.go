@@ -28,6 +28,7 @@ func TestAnAcceptanceAppliesToOneLossOfOneJob(t *testing.T) {
 		bad := func(offset int64) loss.Loss { return loss.BadRecord("in", 0, offset, errors.New("broken")) }
 
 		testclient.AcceptLoss(t, cl, job.Check(t.Context(), cl, bad(5)).Error())
+		synctest.Wait() // a job may ask any broker, so each must know the ledger's topic
 		c.Stop(3)
 
 		if err := newJob("a").Check(t.Context(), cl, bad(5)); err != nil {
@@ -42,6 +43,8 @@ func TestAnAcceptanceAppliesToOneLossOfOneJob(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.CreateTopic(t, "in", 1, 3)
+		synctest.Wait() // until no broker has the earlier topic
+
 		if job.Check(t.Context(), cl, bad(5)) == nil {
 			t.Error("the acceptance applies to a later topic")
 		}

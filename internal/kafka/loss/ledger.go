@@ -25,6 +25,8 @@ const (
 	acceptancePrefix = "accepted/"
 	// maxPause is how long a reader may pause and still continue. After that, compaction may have removed tombstones.
 	maxPause = time.Hour
+	// noEpoch is the epoch of no leader.
+	noEpoch = -2
 )
 
 // entry is the value of a record. An acceptance repeats the stop, so that the topic shows what was lost.
@@ -41,6 +43,7 @@ type Ledger struct {
 
 	reader   *fetch.Reader // nil unless the last read has found the topic
 	lastRead time.Time
+	epoch    int32 // of the leader that has answered the last read, or noEpoch
 	stops    map[string]Stop
 	accepted map[string]bool
 }
@@ -126,6 +129,14 @@ func (l *Ledger) catchUp(ctx context.Context, cl *kgo.Client) error {
 		l.reader.Seek(0, start)
 	}
 
+	// A new leader's high watermark may still be before acknowledged records, and a fetch would report that as the end.
+	if epoch := firstPartition(topic).LeaderEpoch; epoch != l.epoch {
+		if err := checkEnd(ctx, cl); err != nil {
+			return err
+		}
+		l.epoch = epoch
+	}
+
 	for isAtEnd := false; !isAtEnd; {
 		err := l.reader.Fetch(ctx, cl, []int32{0}, 0, func(_ int32, batch fetch.Batch) {
 			for _, r := range batch.Records {
@@ -145,6 +156,7 @@ func (l *Ledger) catchUp(ctx context.Context, cl *kgo.Client) error {
 
 func (l *Ledger) forget() {
 	l.reader = nil
+	l.epoch = noEpoch
 	l.stops = map[string]Stop{}
 	l.accepted = map[string]bool{}
 }

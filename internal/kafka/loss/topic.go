@@ -88,12 +88,7 @@ func create(ctx context.Context, cl *kgo.Client) error {
 
 // produce sends the request itself, because the job's client may be transactional, or have a partitioner of its own.
 func produce(ctx context.Context, cl *kgo.Client, topic *kmsg.MetadataResponseTopic, batch []byte) error {
-	leader := int32(-1)
-	for _, p := range topic.Partitions {
-		if p.Partition == 0 {
-			leader = p.Leader
-		}
-	}
+	leader := firstPartition(topic).Leader
 	if leader < 0 {
 		return kerr.LeaderNotAvailable
 	}
@@ -115,6 +110,22 @@ func produce(ctx context.Context, cl *kgo.Client, topic *kmsg.MetadataResponseTo
 		return errors.New("the broker's response lacks the partition")
 	}
 	return kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode)
+}
+
+// firstPartition returns partition 0. If the response lacks it, that has no leader.
+func firstPartition(topic *kmsg.MetadataResponseTopic) kmsg.MetadataResponseTopicPartition {
+	for _, p := range topic.Partitions {
+		if p.Partition == 0 {
+			return p
+		}
+	}
+	return kmsg.MetadataResponseTopicPartition{Leader: -1, LeaderEpoch: -1}
+}
+
+// checkEnd fails with a retriable error until the leader's high watermark has reached what earlier leaders acknowledged.
+func checkEnd(ctx context.Context, cl *kgo.Client) error {
+	ends, err := kadm.NewClient(cl).ListEndOffsets(ctx, TopicName)
+	return cmp.Or(err, ends.Error())
 }
 
 func firstOffset(ctx context.Context, cl *kgo.Client) (int64, error) {
