@@ -265,7 +265,7 @@ func TestTheOffsetsOfAnApplicationOutlastThoseOfAPlainGroup(t *testing.T) {
 			b.must(b.admin.CommitAllOffsets(b.Context(), group, offsets))
 		}
 
-		time.Sleep(3 * time.Minute)
+		time.Sleep(3 * time.Minute) // on the bubble's virtual clock
 		groups, err := b.admin.ListGroups(b.Context())
 		b.must(err)
 		if got := fmt.Sprint(groups.Groups()); got != "[_klamm-sql-default_query_Q app connect-sink team._klamm-sql-default_query_Q]" {

@@ -225,7 +225,7 @@ func (t *Table) alterDefault(clause tokens) {
 	}
 }
 
-// Cascade is a foreign key that changes the rows of its table when those of another change.
+// Cascade is a foreign key that updates or deletes its table's rows when the parent's rows change.
 type Cascade struct {
 	// Parent is the other table, and Columns are those that the key refers to.
 	Parent  Name
@@ -234,7 +234,7 @@ type Cascade struct {
 	OnDelete, OnUpdate bool
 }
 
-// Cascades returns those of a CreateTable, as SHOW CREATE TABLE spells them.
+// Cascades returns the cascading foreign keys of a CreateTable. It expects the output of SHOW CREATE TABLE.
 func (s Statement) Cascades() (cascades []Cascade) {
 	definition := s.definition
 	for _, element := range definition.group().split() {

@@ -34,7 +34,8 @@ func TestAPreparedTransactionWaitsForItsCommit(t *testing.T) {
 			f := newFixture(t, "max.batch.size=2")
 			drain := func() (records []connect.Record) {
 				for pending := f.Pending(); pending(); {
-					if records = append(records, f.advance()...); crashes {
+					records = append(records, f.advance()...)
+					if crashes {
 						f.Crash()
 					}
 				}

@@ -20,7 +20,7 @@ func (c namedColumn) table() debezium.TableName {
 	return debezium.TableName{Schema: c.Schema, Table: c.Table}
 }
 
-// readColumns returns the columns of a table, or those of all tables for the OID 0.
+// readColumns returns a table's columns. If the OID is 0, it returns the columns of every table.
 func readColumns(ctx context.Context, conn *pgx.Conn, table uint32) ([]namedColumn, error) {
 	condition := "c.oid = $1"
 	if table == 0 {

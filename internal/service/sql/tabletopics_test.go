@@ -37,7 +37,7 @@ func TestTheTopicsOfTablesKeepTheirRowsUnlessTheUserDecides(t *testing.T) {
 	s.poll("c:captured e:captured a1=1 c1=1 e1=1 f1=1 |")
 	s.poll("d:captured d1=1 |")
 
-	// The topic b gets no record, and f is not that of a table.
+	// Topic b gets no records, and topic f belongs to no table.
 	for topic, want := range map[string]string{"a": "-1", "b": "-1", "c": "7000", "d": "-1", "e": "5000", "f": "604800000"} {
 		if got := s.retentionOf(topic); got != want {
 			t.Errorf("topic %s has the retention %s, want %s", topic, got, want)

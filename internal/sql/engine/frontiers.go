@@ -190,7 +190,7 @@ func noticesOf(bounds map[string]frontier.Bound) (notices []string) {
 	return notices
 }
 
-// failureIn says which connector of some topics has failed, or why their rows are wrong for now. Otherwise it returns "".
+// failureIn reports a failed connector or a known defect in the rows of these topics. It returns "" if there is neither.
 func failureIn(bounds map[string]frontier.Bound) string {
 	for _, topic := range slices.Sorted(maps.Keys(bounds)) {
 		switch b := bounds[topic]; {

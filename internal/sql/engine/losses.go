@@ -132,7 +132,7 @@ func ViewLoss(q *catalog.Query, s materialize.Status) (l loss.Loss, exists bool)
 }
 
 // AcceptViewLoss runs the statement that lets a view continue past its ViewLoss. It does nothing if the view has changed
-// since, so that of several servers only one acts.
+// since, so that only one server acts.
 func (s *Session) AcceptViewLoss(ctx context.Context, q *catalog.Query, status materialize.Status) error {
 	action := "SKIP ERRORS"
 	if status.Lost {

@@ -108,7 +108,7 @@ func (x *execution) warn(warning string) {
 }
 
 // inheritDefaults gives CREATE … AS the defaults of the standard dialect, with which its result equals its SELECT. A replacement
-// keeps those of the query that it replaces, which may be nil.
+// keeps the replaced query's defaults. replaced may be nil.
 func (x *execution) inheritDefaults(p *plan.Plan, replaced *catalog.Query) {
 	if !x.planner.Standard {
 		return

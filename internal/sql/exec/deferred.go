@@ -95,7 +95,7 @@ func lossOfResult(s *plan.Step, k Key, at time.Time, reason error) loss.Loss {
 	position += at.UTC().Format(time.RFC3339Nano)
 
 	if fault, ok := errors.AsType[Fault](reason); ok {
-		reason = fault.Err // its position is that of whichever record was read last
+		reason = fault.Err // the fault only points at the last record that was read
 	}
 
 	return loss.Loss{

@@ -37,7 +37,7 @@ type tableTopics struct {
 	missing []string
 }
 
-// newTableTopics returns nil unless the task's topics are copies of tables. Those of an outbox have messages.
+// newTableTopics returns nil unless the task's topics are copies of tables. An outbox's topics hold messages instead.
 func newTableTopics(t *Task) *tableTopics {
 	capturer, ok := t.Spec.Plugin.(connect.Capturer)
 	isOutbox := slices.ContainsFunc(t.Spec.Config.List("transforms"), func(alias string) bool {
@@ -50,8 +50,8 @@ func newTableTopics(t *Task) *tableTopics {
 	return &tableTopics{task: t, isSeen: map[string]bool{}}
 }
 
-// declare takes each report of the task. After the first, it keeps the topics that exist already, because those of quiet tables
-// have the most to lose. publisher may be nil.
+// declare records the tables in a report. On the first report, it also removes the default retention from existing topics,
+// because a quiet table may never write the record that would trigger that. publisher may be nil.
 func (tt *tableTopics) declare(ctx context.Context, r *report, publisher *publisher) error {
 	if tt == nil || r == nil {
 		return nil
