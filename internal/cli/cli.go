@@ -138,6 +138,7 @@ func newRoot(a *app.App, top ...*cobra.Command) *cobra.Command {
 		SilenceUsage:      true,
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 		Args:              cobra.ArbitraryArgs,
+		PersistentPreRunE: app.CheckSelection,
 		RunE:              app.OnlySubcommands,
 	}
 	a.Flags(root)

@@ -25,7 +25,7 @@ func startPlainCluster(t *testing.T) (declaredCluster, string) {
 	return c, broker
 }
 
-func TestAShorterRetentionWarnsAScriptAndAsksATerminal(t *testing.T) {
+func TestAShorterRetentionNeedsConfirmationIfRecordsWouldBeLost(t *testing.T) {
 	t.Parallel()
 	c, _ := startPlainCluster(t)
 	c.run("topic create orders -p 2 -c retention.ms=30d -c retention.bytes=1GB")
@@ -46,11 +46,11 @@ func TestAShorterRetentionWarnsAScriptAndAsksATerminal(t *testing.T) {
 	c.run("topic config orders", "retention.ms +2592000000", "retention.bytes +1000000000")
 
 	for answer, line := range map[string]string{
-		"y\n": "topic alter orders --set retention.bytes=1MB",
-		"n\n": "topic alter orders --set retention.ms=29d -y",
-		"":    "topic alter orders --set segment.ms=1h",
+		"orders\n": "topic alter orders --set retention.bytes=50",
+		"n\n":      "topic alter orders --set retention.ms=1h -y",
+		"":         "topic alter orders --set segment.ms=1h",
 	} {
-		if exit, out := atTerminal(answer, line); exit != app.ExitOK || strings.Contains(out, "[y/N]") != (answer == "y\n") {
+		if exit, out := atTerminal(answer, line); exit != app.ExitOK || strings.Contains(out, "Type orders") != (answer == "orders\n") {
 			t.Errorf("%s: exit code %d: %s", line, exit, out)
 		}
 	}
@@ -59,7 +59,62 @@ func TestAShorterRetentionWarnsAScriptAndAsksATerminal(t *testing.T) {
 	c.run("topic alter orders --unset retention.ms --dry-run", "warning: .* beyond retention.ms=604800000\n")
 	c.run("topic alter orders --set cleanup.policy=compact --dry-run", "warning: .* by compaction")
 	c.expect(app.ExitOK, "1\n2\n", "produce orders --timestamp 2020-01-01")
-	c.run("topic alter orders --set retention.ms=0 -q", `warning: .* which is about \d records now`)
+	c.run("topic alter orders --set retention.ms=0 -q -y", `warning: .* which is about \d records now`)
+}
+
+func TestAScriptLosesNoRecordsToAnUnconfirmedChange(t *testing.T) {
+	t.Parallel()
+	c, _ := startPlainCluster(t)
+	c.run("topic create fresh empty")
+	c.run("topic create old -c retention.ms=-1")
+	c.run("topic create table unused -c cleanup.policy=compact")
+	c.run("queue create jobs --keep-finished 7d")
+	c.expect(app.ExitOK, "a\n", "produce fresh")
+	c.expect(app.ExitOK, "a\n", "produce old --timestamp 2020-01-01")
+	c.expect(app.ExitOK, "a\n", "produce table -k k")
+	c.expect(app.ExitOK, "a\n", "queue send jobs")
+
+	for _, line := range []string{
+		"topic alter fresh --set retention.ms=3600",
+		"topic alter fresh --set retention.bytes=1",
+		"topic alter fresh --set cleanup.policy=compact",
+		"topic alter empty old --set retention.ms=30d",
+		"topic alter old --unset retention.ms",
+		"topic alter table --set delete.retention.ms=1",
+		"topic alter table -p 2",
+		"topic add-partitions table 1",
+		"queue alter jobs --keep-finished 1s",
+		"cluster config --set log.retention.bytes=1",
+	} {
+		c.expect(app.ExitRefused, "", line, "nothing was changed", "--confirm")
+	}
+	c.apply(app.ExitRefused, "topics: {table: {partitions: 2, config: {cleanup.policy: compact}}}", "", "old values stay")
+	c.run("topic config empty retention.ms", "604800000")
+
+	for _, line := range []string{
+		"topic alter fresh --set retention.ms=1d --set retention.bytes=1GB",
+		"topic alter empty --set retention.ms=1 --set retention.bytes=1",
+		"topic add-partitions fresh 1",
+		"topic add-partitions unused 1",
+		"topic add-partitions table 1 --confirm table",
+	} {
+		c.run(line, "changed topic")
+	}
+}
+
+func TestAnEmptyFlagSelectsNothingInsteadOfEverything(t *testing.T) {
+	t.Parallel()
+	c := declaredCluster{t: t, env: func(string) string { return "" }}
+
+	for _, line := range []string{
+		"share seek g --to end --apply --topic=",
+		"group seek g --to end --apply --topic=",
+		"topic trim t --before end -y --partition=",
+		"acl revoke alice --from=",
+		"quota clear --user alice --client-id=",
+	} {
+		c.expect(app.ExitUsage, "", line, "is empty")
+	}
 }
 
 func TestChangesNameTheJobsOfATopicAndSpareThoseOfAView(t *testing.T) {
@@ -98,7 +153,7 @@ func TestChangesNameTheJobsOfATopicAndSpareThoseOfAView(t *testing.T) {
 		"topic shop.n is not pruned, because view TOTAL owns it", "connector out reads topic shop.old", "made 2 changes")
 }
 
-func TestAShorterDefaultRetentionWarnsAScriptAndAsksATerminal(t *testing.T) {
+func TestAShorterDefaultRetentionNeedsConfirmation(t *testing.T) {
 	t.Parallel()
 	c, _ := startPlainCluster(t)
 	c.run("topic create orders")
@@ -125,7 +180,8 @@ func TestAShorterDefaultRetentionWarnsAScriptAndAsksATerminal(t *testing.T) {
 		t.Errorf("without a yes: exit code %d: %s", exit, &out)
 	}
 
-	c.run("cluster config --set log.retention.ms=30", "warning: ", "changed all brokers: log.retention.ms .* -> 30")
+	c.expect(app.ExitRefused, "", "cluster config --set log.retention.ms=30", "--confirm brokers")
+	c.run("cluster config --set log.retention.ms=30 -y", "warning: ", "changed all brokers: log.retention.ms .* -> 30")
 	c.run("cluster config --unset log.retention.ms", "^changed all brokers")
 }
 

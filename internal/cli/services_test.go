@@ -96,7 +96,7 @@ func TestAnUnsafeStateTopicFailsHealthButNotTheBrokersReadiness(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.mustRun("schema create names-value " + schema + " --registry " + d.urls[services.Registry])
-	d.mustRun("topic alter _schemas --set cleanup.policy=delete")
+	d.mustRun("topic alter _schemas --set cleanup.policy=delete -y")
 
 	const reason = "a topic with its state is lost or unsafe: "
 	d.awaitPage(d.urls[services.Registry]+"/healthz", 503, reason)
@@ -109,7 +109,7 @@ func TestAnUnsafeStateTopicFailsHealthButNotTheBrokersReadiness(t *testing.T) {
 		t.Error(out)
 	}
 
-	d.mustRun("topic alter _schemas --set cleanup.policy=compact")
+	d.mustRun("topic alter _schemas --set cleanup.policy=compact -y")
 	d.awaitPage(d.urls[services.Registry]+"/healthz", 200, "ok")
 }
 

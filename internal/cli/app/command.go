@@ -80,7 +80,9 @@ const changes = "changes"
 func Changes(c *cobra.Command) bool { return c.Annotations[changes] != "" }
 
 // Destroys reports whether c has the flags of HarmFlags.
-func Destroys(c *cobra.Command) bool { return c.Flags().Lookup(confirmFlag) != nil }
+func Destroys(c *cobra.Command) bool {
+	return c.Flags().Lookup(confirmFlag) != nil && c.Annotations[mayLose] == ""
+}
 
 // DryRunFlag adds --dry-run to a command that changes something. With the flag, the command only reports what it would
 // do, as far as the broker can tell.

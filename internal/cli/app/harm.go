@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
@@ -15,8 +16,14 @@ import (
 	"github.com/klamm/klamm/internal/foundation/text"
 )
 
-// confirmFlag is the flag that only commands with HarmFlags have.
-const confirmFlag = "confirm"
+const (
+	// confirmFlag is the flag that only commands with HarmFlags or LossFlags have.
+	confirmFlag = "confirm"
+	// mayLose is the annotation of commands with LossFlags.
+	mayLose = "may lose"
+
+	needsConfirmation = "deleting needs confirmation"
+)
 
 // Harm holds the flags of a command that destroys something.
 type Harm struct {
@@ -36,6 +43,14 @@ func HarmFlags(c *cobra.Command) *Harm {
 	return h
 }
 
+// LossFlags is HarmFlags for a command that changes settings, and loses records only with some of them.
+func LossFlags(c *cobra.Command) *Harm {
+	h := HarmFlags(c)
+	c.Annotations[mayLose] = "yes"
+	c.Flags().Lookup(confirmFlag).Usage = "confirm a loss of records by name (repeatable)"
+	return h
+}
+
 // Will returns will, or would with --dry-run.
 func (h *Harm) Will() string { return Verb(*h.DryRun, "will", "would") }
 
@@ -46,7 +61,7 @@ func (h *Harm) Ask(a *App, name, deed string) error {
 	if slices.Contains(h.confirm, name) {
 		return nil
 	}
-	refused := &failure.Error{Code: failure.CodeRefused, What: "nothing was deleted", Why: "deleting needs confirmation", Try: "--confirm " + name + ", or -y"}
+	refused := &failure.Error{Code: failure.CodeRefused, What: "nothing was deleted", Why: needsConfirmation, Try: "--confirm " + name + ", or -y"}
 	if p := a.Protected(); p != "" {
 		refused.Why, refused.Try = fmt.Sprintf("profile %s is protected, so you have to confirm the name", p), "--confirm "+name
 		return refused
@@ -105,16 +120,40 @@ func (h *Harm) AskByName(a *App, name, deed string) error {
 	return err
 }
 
-// ConfirmChange asks at a terminal whether to change something, such as "topic orders", after a warning. A script is not asked,
-// because it ran without a confirmation before the warning existed.
-func (a *App) ConfirmChange(what string) error {
-	if !a.Interactive() {
+// AskToChange is AskAll for a change of settings that loses records, after the warnings that say which.
+func (h *Harm) AskToChange(a *App, names ...string) error {
+	f := h.AskAll(a, names, "make the change")
+	if f == nil {
 		return nil
 	}
 
-	fmt.Fprintf(a.Err, "Change %s? [y/N] ", text.Visible(what))
-	if answer := strings.ToLower(a.ReadAnswer()); answer == "y" || answer == "yes" {
-		return nil
+	f.What = "nothing was changed"
+	if f.Why == needsConfirmation {
+		f.Why = "a change that loses records needs confirmation"
 	}
-	return &failure.Error{Code: failure.CodeRefused, What: "nothing was changed", Why: "you did not confirm the change"}
+	return f
+}
+
+// selectors are the flags with which commands that have no HarmFlags narrow what they change.
+var selectors = []string{"topic", "topics", "from", "user", "client-id", "ip"}
+
+// CheckSelection refuses an empty value for a flag that narrows what a command changes or destroys. An unset variable in
+// a script gives such a value, and the command would treat it as no flag at all, which selects everything.
+func CheckSelection(c *cobra.Command, _ []string) (err error) {
+	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		isSelector := Destroys(c) || Changes(c) && slices.Contains(selectors, f.Name)
+		if err == nil && f.Changed && isSelector && isEmpty(f.Value) {
+			err = Usage(c, "--%s is empty; give it a value, or leave it out", f.Name)
+		}
+	})
+	return err
+}
+
+func isEmpty(v pflag.Value) bool {
+	values := []string{v.String()}
+	if list, ok := v.(pflag.SliceValue); ok {
+		values = list.GetSlice()
+	}
+
+	return strings.TrimSpace(strings.Join(values, "")) == ""
 }

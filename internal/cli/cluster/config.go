@@ -34,8 +34,8 @@ func config(a *app.App) *cobra.Command {
 		Use: "config [KEY...]", Short: "Show or change the configuration of brokers",
 		Long: `Shows or changes the configuration of brokers.
 
-If a change can delete records of the topics that inherit it, the command warns. On a terminal it then asks for
-confirmation, and in a script it continues.`,
+If a change can delete records of the topics that inherit it, the command warns. It needs confirmation if they
+would lose records within 12 hours. The name to confirm is "brokers".`,
 		Example: `  klamm cluster config                         # settings that differ from the default
   klamm cluster config --all --broker 1
   klamm cluster config log.retention.ms -o wide
@@ -46,8 +46,8 @@ confirmation, and in a script it continues.`,
 	all := c.Flags().Bool("all", false, "include settings that have their default value")
 	broker := c.Flags().Int32("broker", -1, "id of a single broker (default: all brokers)")
 	flags := app.AddConfigFlags(c, a.CompleteBrokerSettings(), a.CompleteBrokerConfigs())
-	dry := app.DryRunFlag(c)
-	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation")
+	harm := app.LossFlags(c)
+	dry := harm.DryRun
 	c.ValidArgsFunction = a.CompleteBrokerConfigs()
 	_ = c.RegisterFlagCompletionFunc("broker", a.CompleteNodes())
 	c.RunE = func(c *cobra.Command, keys []string) error {
@@ -80,7 +80,7 @@ confirmation, and in a script it continues.`,
 				only = broker
 			}
 			if len(changes) > 0 {
-				job := configChange{changes: changes, only: only, dry: *dry, confirmed: *yes}
+				job := configChange{changes: changes, only: only, dry: *dry, harm: harm}
 				return job.run(ctx, a, form, cl, got, ids)
 			}
 			return show(a, form, got, ids, only, keys, *all)
@@ -144,10 +144,10 @@ func show(a *app.App, form *app.Form, got map[string]*settings.Resource, ids []i
 
 // configChange is a change of the configuration of all brokers or of one.
 type configChange struct {
-	changes   []settings.Change
-	only      *int32 // nil for all brokers
-	dry       bool
-	confirmed bool
+	changes []settings.Change
+	only    *int32 // nil for all brokers
+	dry     bool
+	harm    *app.Harm
 }
 
 // run makes the change. got has the present configuration of the brokers with the given ids.
@@ -172,10 +172,10 @@ func (j configChange) run(
 		return app.Partly(a, 0, fails)
 	}
 
-	warnings := impact.Defaults{Layer: layer, Broker: j.only, Config: of, Steps: plan}.Warnings(ctx, cl, a.SQLServer())
+	warnings, harms := impact.Defaults{Layer: layer, Broker: j.only, Config: of, Steps: plan}.Warnings(ctx, cl, a.SQLServer())
 	a.Warn(warnings...)
-	if len(warnings) > 0 && !j.confirmed && !j.dry {
-		if err := a.ConfirmChange(whose); err != nil {
+	if harms && !j.dry {
+		if err := j.harm.AskToChange(a, "brokers"); err != nil {
 			return err
 		}
 	}

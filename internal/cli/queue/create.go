@@ -9,23 +9,25 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/impact"
 	"github.com/klamm/klamm/internal/client/queues"
+	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
 // specFlags adds the flags for a queue's settings, and returns the function that reads those that were given.
-func specFlags(a *app.App, c *cobra.Command) func() (queues.Spec, error) {
+func specFlags(a *app.App, c *cobra.Command, dry *bool) func() (queues.Spec, error) {
 	flags := c.Flags()
 	partitions := flags.Int32P("partitions", "p", 0, "number of partitions; any number of workers can share one")
 	attempts := flags.Int("attempts", 0, "how often a job is tried before it is dead (at first 5)")
 	ordered := flags.Bool("ordered", false, "run the jobs of each key one at a time, in order")
 	configs := flags.StringArrayP("config", "c", nil, "setting of the queue's topic as key=value (repeatable)")
 	_ = c.RegisterFlagCompletionFunc("config", a.CompleteTopicConfigs(false))
-	dry := app.DryRunFlag(c)
 
 	durations := map[string]*time.Duration{}
 	for name, usage := range map[string]string{
@@ -37,7 +39,7 @@ func specFlags(a *app.App, c *cobra.Command) func() (queues.Spec, error) {
 		durations[name] = app.DurationFlag(c, name, 0, usage)
 	}
 	durations["max-run"] = app.DurationOrZeroFlag(c, "max-run",
-		"how long a living worker keeps a job; 0 ends each lock on time (at first 30m, or 0 with --lock)")
+		"how long a living worker keeps a job; 0 ends each lock on time (at first 30m)")
 
 	return func() (queues.Spec, error) {
 		spec := queues.Spec{Partitions: *partitions, Topic: map[string]string{}, Group: map[string]string{}, DryRun: *dry}
@@ -84,7 +86,7 @@ func create(a *app.App) *cobra.Command {
 Any Kafka client can use them. If a queue lacks one of these parts, the command adds it.`,
 		Example: "  klamm queue create emails\n  klamm queue create payments --attempts 10 --retry-delay 30s --ordered",
 	}
-	readSpec := specFlags(a, c)
+	readSpec := specFlags(a, c, app.DryRunFlag(c))
 	replicas := c.Flags().Int16P("replicas", "r", 0, "replication factor of its topics (default: the brokers')")
 	ifMissing := c.Flags().Bool("if-not-exists", false, "succeed if the queue exists")
 	adopt := c.Flags().Bool("adopt", false,
@@ -130,7 +132,9 @@ func alter(a *app.App) *cobra.Command {
 		Example:           "  klamm queue alter emails --attempts 8\n  klamm queue alter emails --partitions 6 --dry-run",
 		ValidArgsFunction: app.CompleteOnce(completeQueues(a)),
 	}
-	readSpec := specFlags(a, c)
+	harm := app.LossFlags(c)
+	readSpec := specFlags(a, c, harm.DryRun)
+	_ = c.RegisterFlagCompletionFunc("confirm", completeQueues(a))
 
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
 		spec, err := readSpec()
@@ -141,6 +145,9 @@ func alter(a *app.App) *cobra.Command {
 			return app.Usage(c, "name a setting to change, such as --attempts 8")
 		}
 
+		if err := confirmSpec(ctx, a, cl, harm, args[0], spec); err != nil {
+			return err
+		}
 		if err := queues.Alter(ctx, cl, args[0], spec); err != nil {
 			return err
 		}
@@ -152,4 +159,26 @@ func alter(a *app.App) *cobra.Command {
 		return nil
 	})
 	return c
+}
+
+// confirmSpec asks before the queue's topic loses records, such as the finished jobs that other groups have not read.
+func confirmSpec(ctx context.Context, a *app.App, cl *client.Client, harm *app.Harm, name string, spec queues.Spec) error {
+	// The brokers refuse every other setting that would delete jobs, and Alter reports that.
+	keep, changesKeep := spec.Topic[queue.KeyKeepFinished]
+	if !changesKeep {
+		return nil
+	}
+
+	config := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{name}})[name]
+	if config.Err != nil {
+		return queues.Check(ctx, cl, name)
+	}
+
+	change := impact.OfSteps(config, []settings.Step{{Key: queue.KeyKeepFinished, New: &keep}})
+	found := impact.Of(ctx, cl, impact.FindJobs(ctx, cl, a.SQLServer()), []impact.Change{change})[0]
+	a.Warn(found.Warnings()...)
+	if !found.Harms || spec.DryRun {
+		return nil
+	}
+	return harm.AskToChange(a, name)
 }

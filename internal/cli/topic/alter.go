@@ -33,8 +33,8 @@ func alter(a *app.App) *cobra.Command {
 		Use: "alter NAME...", Short: "Change the configuration or the number of partitions", Args: app.AtLeast("NAME"),
 		Long: `Changes the configuration or the number of partitions. Times and sizes may have a unit, such as 30d or 10GB.
 
-If a change can delete records, or concerns a view, a query or a connector, the command warns. On a terminal it
-then asks for confirmation, and in a script it continues.`,
+If a change can delete records, or concerns a view, a query or a connector, the command warns. It needs confirmation
+if the topic would lose records within 12 hours, or if it is compacted and gets more partitions.`,
 		Example: `  klamm topic alter orders --set retention.ms=30d --unset segment.ms
   klamm topic alter orders --append cleanup.policy=compact
   klamm topic alter orders payments -p 12
@@ -43,8 +43,9 @@ then asks for confirmation, and in a script it continues.`,
 	form := app.OutputFlag(c)
 	flags := app.AddConfigFlags(c, a.CompleteTopicConfigs(false), a.CompleteTopicConfigs(true))
 	partitions := c.Flags().Int32P("partitions", "p", 0, "new number of partitions, which can only grow")
-	dry := app.DryRunFlag(c)
-	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation")
+	harm := app.LossFlags(c)
+	dry := harm.DryRun
+	_ = c.RegisterFlagCompletionFunc("confirm", a.CompleteTopics())
 	c.ValidArgsFunction = a.CompleteTopics()
 	c.RunE = func(c *cobra.Command, args []string) error {
 		changes, err := flags.Changes(c)
@@ -62,11 +63,8 @@ then asks for confirmation, and in a script it continues.`,
 			able, more := job.plan(ctx, cl, found)
 			fails = append(fails, more...)
 
-			risky := job.warn(ctx, a, cl, able)
-			if len(risky) > 0 && !*yes && !*dry {
-				if err := a.ConfirmChange(humanize.Pick(len(risky), "topic ", "topics ") + humanize.List(risky)); err != nil {
-					return err
-				}
+			if err := confirm(ctx, a, cl, harm, able); err != nil {
+				return err
 			}
 
 			steps, done, more := job.run(ctx, a, cl, able)
@@ -143,19 +141,21 @@ func (j alteration) planTopic(ctx context.Context, cl *client.Client, t kadm.Top
 	return planned, nil
 }
 
-// warn prints what the changes delete and which jobs they concern, and returns the topics that it has warned of.
-func (j alteration) warn(ctx context.Context, a *app.App, cl *client.Client, able []plannedTopic) (risky []string) {
+// confirm prints what the changes delete and which jobs they concern, and asks about the topics that lose records. A person
+// at a terminal is also asked about a change that concerns a job.
+func confirm(ctx context.Context, a *app.App, cl *client.Client, harm *app.Harm, able []plannedTopic) error {
 	if len(able) == 0 {
 		return nil
 	}
 
+	var risky []string
 	changes := client.Map(able, func(t plannedTopic) impact.Change { return t.change })
 	jobs := impact.FindJobs(ctx, cl, a.SQLServer())
 	concernsJobs := false
 	for n, i := range impact.Of(ctx, cl, jobs, changes) {
 		concernsJobs = concernsJobs || i.Loss != "" || changes[n].Grows
-		if warnings := i.Warnings(); len(warnings) > 0 {
-			a.Warn(warnings...)
+		a.Warn(i.Warnings()...)
+		if i.Harms || len(i.Jobs) > 0 && a.Interactive() {
 			risky = append(risky, i.Topic)
 		}
 	}
@@ -163,7 +163,10 @@ func (j alteration) warn(ctx context.Context, a *app.App, cl *client.Client, abl
 	if concernsJobs {
 		a.Warn(jobs.Notes()...)
 	}
-	return risky
+	if *harm.DryRun {
+		return nil
+	}
+	return harm.AskToChange(a, risky...)
 }
 
 // run changes the topics. For each topic, either all configuration changes are made or none. It returns the changes, the

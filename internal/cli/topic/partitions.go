@@ -21,7 +21,9 @@ func addPartitions(a *app.App) *cobra.Command {
 	}
 	form := app.OutputFlag(c)
 	to := c.Flags().Int32("to", 0, "new total number of partitions")
-	dry := app.DryRunFlag(c)
+	harm := app.LossFlags(c)
+	dry := harm.DryRun
+	_ = c.RegisterFlagCompletionFunc("confirm", a.CompleteTopics())
 	wait := app.WaitFlag(c)
 	c.Args = func(c *cobra.Command, args []string) error {
 		if c.Flags().Changed("to") {
@@ -51,7 +53,10 @@ func addPartitions(a *app.App) *cobra.Command {
 				return fails[0]
 			}
 
-			job.warn(ctx, a, cl, able)
+			if err := confirm(ctx, a, cl, harm, able); err != nil {
+				return err
+			}
+
 			steps, _, fails := job.run(ctx, a, cl, able)
 			if len(fails) > 0 {
 				return fails[0]

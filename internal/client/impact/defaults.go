@@ -25,7 +25,7 @@ import (
 const maxNamedTopics = 5
 
 // limitKeys are the keys of a topic that limit how long records stay, and have a default for all brokers.
-var limitKeys = []string{keyPolicy, keyRetention, "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms"}
+var limitKeys = []string{keyPolicy, keyRetention, keyBytes, "delete.retention.ms", "min.compaction.lag.ms"}
 
 // BrokerKey returns the default for all brokers that a topic's key inherits, for the keys that limit how long records stay.
 func BrokerKey(key string) string {
@@ -57,24 +57,27 @@ type Defaults struct {
 	Steps  []settings.Step
 }
 
-// Warnings says which records the change deletes, and which jobs that concerns. sqlServer is as for FindJobs.
-func (d Defaults) Warnings(ctx context.Context, cl *client.Client, sqlServer string) (all []string) {
+// Warnings says which records the change deletes, and which jobs that concerns. harms is as in Impact, and
+// sqlServer as for FindJobs.
+func (d Defaults) Warnings(ctx context.Context, cl *client.Client, sqlServer string) (all []string, harms bool) {
 	if s := d.step(points.KeyRetention); s != nil {
 		if loss := PointsLoss(client.Deref(s.Old), client.Deref(s.New)); loss != "" {
 			all = append(all, "the change deletes "+loss)
+			harms = true
 		}
 	}
 	if !slices.ContainsFunc(limitKeys, func(key string) bool { return d.step(BrokerKey(key)) != nil }) {
-		return all
+		return all, harms
 	}
 
 	changes, err := d.lossyChanges(ctx, cl)
 	if loss := d.inheritedLoss(); err != nil && loss != "" {
 		all = append(all, fmt.Sprintf("the change deletes %s in the topics that inherit it; not all are known, because %v",
 			loss, err))
+		harms = true
 	}
 	if len(changes) == 0 {
-		return all
+		return all, harms
 	}
 
 	jobs := FindJobs(ctx, cl, sqlServer)
@@ -84,11 +87,12 @@ func (d Defaults) Warnings(ctx context.Context, cl *client.Client, sqlServer str
 	var ofJobs []string
 	for _, i := range impacts {
 		ofJobs = append(ofJobs, i.JobWarnings()...)
+		harms = harms || i.Harms
 	}
 	if more := len(ofJobs) - maxNamedTopics; more > 1 {
 		ofJobs = append(ofJobs[:maxNamedTopics], "jobs use more of these topics; klamm topic describe shows them")
 	}
-	return slices.Concat(all, ofJobs, jobs.Notes())
+	return slices.Concat(all, ofJobs, jobs.Notes()), harms
 }
 
 // lossyChanges returns a change for each topic that can lose records. The error says why some topics may be missing.

@@ -6,8 +6,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -34,6 +32,11 @@ type Impact struct {
 	Expired int64 `json:"expired_records"`
 	// Jobs are those that the change concerns.
 	Jobs []Use `json:"jobs"`
+	// Harms says that the change costs records which the topic has, or that this cannot be ruled out. It then needs
+	// confirmation. A Loss alone may concern only later records.
+	Harms bool `json:"-"`
+	// StrandsKeys says that a compacted topic with records gets more partitions.
+	StrandsKeys bool `json:"-"`
 
 	deletes bool
 }
@@ -50,6 +53,7 @@ func Of(ctx context.Context, cl *client.Client, jobs *Jobs, changes []Change) []
 
 	all := client.Map(changes, func(c Change) Impact { return c.impact(jobs) })
 	countExpired(ctx, cl, changes, all)
+	findHarm(ctx, cl, changes, all)
 	return all
 }
 
@@ -79,10 +83,8 @@ func countExpired(ctx context.Context, cl *client.Client, changes []Change, all 
 	byRetention := map[int64][]*Impact{}
 	for i, c := range changes {
 		if all[i].Loss != "" && !c.Deletes && shortensRetention(c.Before, c.After) {
-			value, _ := c.After(keyRetention)
-			if ms, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64); err == nil {
-				byRetention[ms] = append(byRetention[ms], &all[i])
-			}
+			ms := c.After.number(keyRetention)
+			byRetention[ms] = append(byRetention[ms], &all[i])
 		}
 	}
 
@@ -111,10 +113,13 @@ func (i Impact) LossText() string {
 	return fmt.Sprintf("%s, which is about %s now", i.Loss, humanize.Count(i.Expired, "record"))
 }
 
-// Warnings returns a sentence for the loss, followed by JobWarnings. A change without warnings needs no confirmation.
+// Warnings returns a sentence for the loss, followed by JobWarnings.
 func (i Impact) Warnings() (all []string) {
 	if i.Loss != "" {
 		all = append(all, fmt.Sprintf("the change of topic %s deletes %s", i.Topic, i.LossText()))
+	}
+	if i.StrandsKeys {
+		all = append(all, fmt.Sprintf("topic %s is compacted, so more partitions lose %s", i.Topic, StrandedKeys))
 	}
 	return append(all, i.JobWarnings()...)
 }

@@ -13,6 +13,7 @@ import (
 const (
 	keyPolicy    = "cleanup.policy"
 	keyRetention = "retention.ms"
+	keyBytes     = "retention.bytes"
 )
 
 // Lookup returns the value that applies to a topic. isKnown is false if the brokers do not show it.
@@ -41,7 +42,7 @@ func Loss(before, after Lookup) string {
 
 	if getsPolicy("delete") {
 		limit(keyRetention, "records", before.hasPolicy("delete"))
-		limit("retention.bytes", "records", before.hasPolicy("delete"))
+		limit(keyBytes, "records", before.hasPolicy("delete"))
 	}
 	if getsPolicy("compact") && before.hasPolicy("compact") {
 		limit("delete.retention.ms", "tombstones", true)
@@ -72,6 +73,23 @@ func shortensRetention(before, after Lookup) bool {
 func (l Lookup) hasPolicy(policy string) bool {
 	value, _ := l(keyPolicy)
 	return slices.Contains(config.SplitList(value), policy)
+}
+
+// number returns 0 for a value that is unknown or no number.
+func (l Lookup) number(key string) int64 {
+	value, _ := l(key)
+	n, _ := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
+	return n
+}
+
+// keeping returns l with the old value of one key.
+func (l Lookup) keeping(before Lookup, kept string) Lookup {
+	return func(key string) (string, bool) {
+		if key == kept {
+			return before(key)
+		}
+		return l(key)
+	}
 }
 
 func (l Lookup) isTrue(key string) bool {

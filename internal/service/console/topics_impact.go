@@ -39,6 +39,9 @@ func previewTopicChange(q *request) (any, error) {
 	found := impact.Of(q.ctx, q.client, jobs, []impact.Change{change})[0]
 
 	warnings := append([]string{}, found.JobWarnings()...)
+	if found.StrandsKeys {
+		warnings = append(warnings, "the topic is compacted, so it loses "+impact.StrandedKeys)
+	}
 	if found.Loss != "" || change.Grows {
 		warnings = append(warnings, jobs.Notes()...)
 	}

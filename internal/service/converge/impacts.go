@@ -2,6 +2,7 @@ package converge
 
 import (
 	"context"
+	"strings"
 
 	"github.com/klamm/klamm/internal/client/impact"
 	"github.com/klamm/klamm/internal/client/reports"
@@ -50,6 +51,10 @@ func (p *planner) addImpacts(ctx context.Context) error {
 	for n, i := range impact.Of(ctx, p.Client, jobs, changes) {
 		if i.Expired > 0 {
 			planned[n].Loss = i.LossText()
+		}
+		if i.StrandsKeys {
+			planned[n].Loss = strings.TrimPrefix(planned[n].Loss+"; "+impact.StrandedKeys, "; ")
+			planned[n].Confirm = planned[n].Name
 		}
 		p.Warnings = append(p.Warnings, i.JobWarnings()...)
 		concernsJobs = concernsJobs || i.Loss != "" || changes[n].Grows

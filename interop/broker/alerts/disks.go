@@ -59,7 +59,7 @@ func (c *cluster) damageSegment(ctx context.Context) (remedy, error) {
 	}
 	_, err = segment.WriteAt([]byte{1}, 1000)
 
-	err = errors.Join(err, segment.Close(), c.do(ctx, "topic alter prices --set cleanup.policy=compact"))
+	err = errors.Join(err, segment.Close(), c.do(ctx, "topic alter prices --set cleanup.policy=compact -y"))
 	return c.running("topic delete prices -y"), err
 }
 
