@@ -109,6 +109,6 @@ func TestARebuildForgetsAnUnreadableRecordThatIsGone(t *testing.T) {
 	if _, err := c.cl.Admin.DeleteRecords(t.Context(), first); err != nil {
 		t.Fatal(err)
 	}
-	s.run("ALTER MATERIALIZED VIEW n REBUILD; REFRESH MATERIALIZED VIEW n;")
+	s.run("SET 'klamm.view.removed.rows'='warn'; ALTER MATERIALIZED VIEW n REBUILD; REFRESH MATERIALIZED VIEW n;")
 	c.awaitHealth("{queries ok none of 1 has failed")
 }

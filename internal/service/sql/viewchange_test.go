@@ -236,13 +236,14 @@ func TestRebuildingAViewSaysFirstThatRetentionHasRemovedItsRows(t *testing.T) {
 	s.want(s.do("/ksql", script(replace)), "!200 [", removed, "nothing has changed")
 	s.want(s.do("/ksql", script("SET 'klamm.view.removed.rows'='refuse'; ALTER MATERIALIZED VIEW total REBUILD")),
 		"!200 [", removed)
+	s.want(s.do("/ksql", script("ALTER MATERIALIZED VIEW total REBUILD")), "!200 [", removed, "nothing has changed")
 	s.wantFresh("total", "[1257]")
 
 	// A view that has begun after the removal contains none of those rows.
 	s.run("CREATE MATERIALIZED VIEW late AS SELECT sum(amount) FROM sales; REFRESH MATERIALIZED VIEW late")
 	s.run("ALTER MATERIALIZED VIEW late REBUILD", "!retention")
 
-	s.run("ALTER MATERIALIZED VIEW total REBUILD", removed)
+	s.run("SET 'klamm.view.removed.rows'='warn'; ALTER MATERIALIZED VIEW total REBUILD", removed)
 	s.wantFresh("total", "[7]")
 	s.run(replace, "!retention")
 	s.wantFresh("total", "[8]")

@@ -14,11 +14,13 @@ import (
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
-// What a statement does about removed rows while settings.RemovedRows is "auto". REBUILD has always gone ahead, and is the
-// remedy for a view whose input is gone.
+// removalCheck is the kind of statement that calls checkRemovedRows.
+type removalCheck int
+
 const (
-	warnByDefault   = "warn"
-	refuseByDefault = "refuse"
+	forReplacement removalCheck = iota
+	forRebuild
+	forExplain
 )
 
 // logStarts returns plan.ViewLayout.Began for a view that starts now.
@@ -34,14 +36,15 @@ func (x *execution) logStarts(p *plan.Plan) plan.Offsets {
 	return starts
 }
 
-// checkRemovedRows warns or refuses if a view has read records that a plan which starts now can no longer read.
-func (x *execution) checkRemovedRows(old *catalog.Query, next *plan.Plan, byDefault string) error {
-	action := x.planner.Settings.String(settings.RemovedRows)
-	if action == "auto" {
-		action = byDefault
-	}
-
+// checkRemovedRows refuses if a view has read records that a plan which starts now can no longer read. It only warns if the
+// session accepts that.
+func (x *execution) checkRemovedRows(old *catalog.Query, next *plan.Plan, use removalCheck) error {
 	progress, _ := x.viewWatcher().progress(x.ctx, old) // without it, all that is removed counts
+
+	// A view that has stopped at a loss has no result to protect, and its error names REBUILD as the way to accept that.
+	isHarmless := use == forExplain || use == forRebuild && (progress.Lost || x.acceptsLoss)
+	action := x.planner.Settings.String(settings.RemovedRows)
+	refuses := action == "refuse" || action == "auto" && !isHarmless
 
 	for _, topic := range old.Plan.Topics() {
 		var removed int64
@@ -60,7 +63,7 @@ func (x *execution) checkRemovedRows(old *catalog.Query, next *plan.Plan, byDefa
 		switch {
 		case old.Plan.Expires(topic):
 			x.warn(loss + "; its new result lacks those that its bound in time has not passed yet")
-		case action == refuseByDefault:
+		case refuses:
 			return sqlstate.ObjectNotInPrerequisiteState.Errorf(
 				"%s; nothing has changed. To go on without them, first run: SET '%s'='warn'", loss, settings.RemovedRows)
 		default:

@@ -39,7 +39,7 @@ func (x *execution) replaceMaterialized(s *syntax.CreateView, v *catalog.View, u
 	if err := x.catalog.CheckReplacement(&q); err != nil {
 		return nil, s.Name.Pos.Failf(sqlstate.DependentObjectsStillExist, "%v", err)
 	}
-	if err := x.checkRemovedRows(old, next.Plan, refuseByDefault); err != nil {
+	if err := x.checkRemovedRows(old, next.Plan, forReplacement); err != nil {
 		return nil, err
 	}
 	if err := cmp.Or(x.admitView(old.ID, v, next), x.registerView(next.Plan)); err != nil {

@@ -252,7 +252,7 @@ func (x *execution) explainedView(s *syntax.CreateView) (*plan.Plan, error) {
 	}
 	if old := x.catalog.CreatorOf(s.Name.Value); err == nil && s.OrReplace && old != nil && old.Plan.View != nil {
 		p.View.Began = x.logStarts(p)
-		err = x.checkRemovedRows(old, p, warnByDefault)
+		err = x.checkRemovedRows(old, p, forExplain)
 	}
 
 	return p, err
@@ -297,7 +297,7 @@ func (x *execution) rebuild(s *syntax.Rebuild) (Result, error) {
 	if err := x.checkTablesAreWhole(q.Plan); err != nil && !x.acceptsLoss {
 		return nil, err
 	}
-	if err := x.checkRemovedRows(old, q.Plan, warnByDefault); err != nil {
+	if err := x.checkRemovedRows(old, q.Plan, forRebuild); err != nil {
 		return nil, err
 	}
 	if err := x.choosePool(&q); err != nil {

@@ -115,8 +115,8 @@ func Keys() []Key {
 		{Name: TimeZone, Default: "UTC", Since: "0.6",
 			Doc: "The time zone of the standard dialect, such as Europe/Berlin."},
 		{Name: RemovedRows, Default: "auto", Values: []string{"auto", "warn", "refuse"}, Since: "0.7",
-			Doc: "What happens if a materialized view would lose rows that retention has removed. With auto, REBUILD warns " +
-				"and CREATE OR REPLACE refuses."},
+			Doc: "What happens if a materialized view would lose rows that retention has removed. With auto, REBUILD and " +
+				"CREATE OR REPLACE refuse, except to rebuild a view that has stopped at a loss."},
 	}
 }
 
