@@ -16,6 +16,9 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/cli/share"
+	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/protocol/queue"
+	"github.com/klamm/klamm/internal/testing/testclient"
 )
 
 // take returns the values of n records that a consumer gets, sorted. A share group answers each with ack.
@@ -93,5 +96,59 @@ func TestARedriveGivesAGroupItsDeadLettersAgain(t *testing.T) {
 				t.Errorf("after the redrive, the group gets %v", got)
 			}
 		})
+	}
+}
+
+func TestARedriveReturnsWhatAGroupWithoutADeadLetterTopicHasGivenUp(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+
+	addr := apptest.Broker(t)
+	cl := testclient.Connect(t, addr)
+	run := func(says string, args ...string) {
+		t.Helper()
+		nouns := func(a *app.App) []*cobra.Command { return []*cobra.Command{share.Noun(a)} }
+		if got := apptest.Run(t, nouns, addr, "", args...); got.Exit != app.ExitOK || !strings.Contains(got.Err, says) {
+			t.Fatalf("%v: %+v", args, got)
+		}
+	}
+
+	// The dead letter topic of group misled refuses every letter for its size.
+	for _, group := range []string{"plain", "misled"} {
+		if _, err := cl.Admin.CreateTopic(ctx, 1, 1, nil, group+"-work"); err != nil {
+			t.Fatal(err)
+		}
+		if err := cl.ProduceSync(ctx, &kgo.Record{Topic: group + "-work", Value: []byte("order")}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		run("", "share", "seek", group, "--to", "start", "--topic", group+"-work", "--apply")
+	}
+	configs := map[string]*string{"errors.deadletterqueue.group.enable": new("true"), "max.message.bytes": new("100")}
+	if _, err := cl.Admin.CreateTopic(ctx, 1, 1, configs, "dlq.small"); err != nil {
+		t.Fatal(err)
+	}
+	change := []settings.Change{{Key: "errors.deadletterqueue.topic.name", Value: new("dlq.small")}}
+	if err := settings.Alter(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, []string{"misled"}, change, false)[0].Err; err != nil {
+		t.Fatal(err)
+	}
+
+	worker := func(group string) []kgo.Opt {
+		return []kgo.Opt{kgo.SeedBrokers(addr), kgo.ConsumeTopics(group + "-work"), kgo.ShareGroup(group)}
+	}
+	take(ctx, t, 5, kgo.AckRelease, worker("plain")...)
+	take(ctx, t, 1, kgo.AckReject, worker("misled")...)
+
+	letters := take(ctx, t, 2, 0, kgo.SeedBrokers(addr), kgo.ConsumeTopics(queue.DefaultLetterTopic), kgo.MetadataMinAge(time.Second))
+	if len(letters) != 2 || strings.Contains(fmt.Sprint(letters), "order") {
+		t.Fatalf("the topic that all groups share has %v", letters)
+	}
+
+	for _, group := range []string{"plain", "misled"} {
+		run("1 record again", "share", "redrive", group)
+		run("0 records again", "share", "redrive", group)
+		if got := take(ctx, t, 1, kgo.AckAccept, worker(group)...); !slices.Equal(got, []string{"=order in 0, 0 headers"}) {
+			t.Errorf("group %s gets %v", group, got)
+		}
 	}
 }

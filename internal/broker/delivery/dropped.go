@@ -12,7 +12,8 @@ import (
 // maxDropCounts limits the share partitions whose dropped records a broker remembers.
 const maxDropCounts = 10_000
 
-// Dropped counts the records of a partition that a group has lost to its delivery limit, since the broker has started.
+// Dropped counts the records of a partition that a group without a dead letter topic has given up on at its delivery
+// limit, since the broker has started.
 type Dropped struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -36,7 +37,8 @@ func (p *Partition) noteDropped(d share.Dropped) {
 	s.mu.Unlock()
 
 	if hasDoubled := bits.Len64(uint64(total.Records)) > bits.Len64(uint64(before)); hasDoubled {
-		p.log.Warn("a share group has given up on records, and has no dead letter topic for them",
+		p.log.Warn("a share group has given up on records, and has no dead letter topic for them; "+
+			"klamm share redrive can return them while their topic has them",
 			"event", "share_records_dropped", "count", total.Records, "offset", d.Last)
 	}
 }

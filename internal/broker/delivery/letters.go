@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,8 +32,8 @@ const (
 )
 
 // bury writes the records that the group has given up on to the dead letter topic. They wait through an outage. If the
-// topic refuses them, they are only logged, as in Kafka, so that a wrong configuration does not stop the group. The jobs of a
-// queue wait then too.
+// group has no such topic, or that refuses them, queue.DefaultLetterTopic gets references instead, so that a wrong
+// configuration neither stops the group nor loses them. The jobs of a queue wait then too.
 func (p *Partition) bury(ctx context.Context) {
 	for {
 		p.mu.Lock()
@@ -52,6 +53,9 @@ func (p *Partition) bury(ctx context.Context) {
 
 		l.Last = min(l.Last, l.First+lettersAtOnce-1)
 		next, err := p.send(ctx, &s, l)
+		if s.DefaultLetters && !s.Queue && (s.LetterTopic == "" || isFinal(err)) {
+			next, err = p.sendReferences(ctx, &s, l, next, err)
+		}
 		if ctx.Err() != nil || p.life.Err() != nil {
 			return // the next leader does it
 		}
@@ -71,6 +75,28 @@ func (p *Partition) bury(ctx context.Context) {
 	}
 }
 
+// sendReferences writes the letters that send has not written to queue.DefaultLetterTopic. It takes and returns the results
+// of send.
+func (p *Partition) sendReferences(ctx context.Context, s *Settings, l share.Letter, sent int64, refusal error) (int64, error) {
+	if refusal != nil {
+		p.log.Warn("the dead letter topic refuses records that the group has given up on; klamm share redrive can return them "+
+			"while their topic has them", "event", "dead_letters_refused", "dead_letter_topic", s.LetterTopic, "error", refusal)
+		l.First = sent
+	}
+
+	next, err := p.send(ctx, &Settings{LetterTopic: queue.DefaultLetterTopic}, l)
+	if next > l.First && s.LetterTopic == "" && !l.Rejected {
+		p.mu.Lock()
+		p.noteDropped(share.Dropped{Records: next - l.First, Last: next - 1})
+		p.mu.Unlock()
+	}
+
+	if code.Of(err) == code.UnknownTopicOrPartition { // no refusal: brokers may be down, so that it has too few for its replicas
+		err = errors.New("topic " + queue.DefaultLetterTopic + " could not be created")
+	}
+	return next, err
+}
+
 // errUnpromoted says that the dead letter topic is a mirror's copy. Workers move to a cluster before its topics are
 // promoted, so that is no wrong configuration.
 var errUnpromoted = errors.New("a mirror writes the topic until it is promoted")
@@ -88,7 +114,8 @@ func isFinal(err error) bool {
 func (p *Partition) buried(l share.Letter, s *Settings, waits error) {
 	if waits != nil {
 		p.log.Warn("dead letters wait until their topic takes them", "event", "dead_letters_waiting",
-			"dead_letter_topic", s.LetterTopic, "mirror", p.set.mirrorOf(s.LetterTopic), "error", waits)
+			"dead_letter_topic", cmp.Or(s.LetterTopic, queue.DefaultLetterTopic), "mirror", p.set.mirrorOf(s.LetterTopic),
+			"error", waits)
 	}
 
 	p.mu.Lock()
@@ -123,10 +150,13 @@ func (p *Partition) send(ctx context.Context, s *Settings, l share.Letter) (next
 	for attempt := 1; ; attempt++ {
 		topic, err := p.set.letterTopic(ctx, s.LetterTopic)
 		for err == nil && l.First <= l.Last {
-			if next, err = p.produce(ctx, topic, s, l); err == nil {
-				p.set.metrics.letters.Add(float64(next - l.First))
-				l.First = next
+			if next, err = p.produce(ctx, topic, s, l); err != nil {
+				break
 			}
+			if topic.Name != queue.DefaultLetterTopic {
+				p.set.metrics.letters.Add(float64(next - l.First))
+			}
+			l.First = next
 		}
 
 		if err == nil || attempt == attempts || code.Of(err) == code.InvalidConfig || !backoff.Sleep(p.life, delays.Next()) {
@@ -158,13 +188,27 @@ func (s *Set) LetterRules(topic string) LetterRules {
 
 // letterTopic returns a dead letter topic that share groups may use, and creates it if the brokers are told to.
 func (s *Set) letterTopic(ctx context.Context, name string) (*metadata.Topic, error) {
+	configs := map[string]string{"errors.deadletterqueue.group.enable": "true", "message.timestamp.type": "CreateTime"}
+
 	t, err := s.usableLetterTopic(name)
+	if name == queue.DefaultLetterTopic {
+		t, err = s.latest().Topic(name), nil
+
+		// A reference is needed for as long as its record exists, which may be for ever. So only the size is limited.
+		configs = map[string]string{
+			"cleanup.policy":  "delete",
+			"retention.ms":    "-1",
+			"retention.bytes": strconv.Itoa(1 << 30),
+			"segment.bytes":   strconv.Itoa(64 << 20),
+		}
+	}
 	if t != nil || err != nil {
 		return t, err
 	}
+
 	q := wire.NewCreateTopicsRequest()
 	c := wire.CreateTopicsRequestCreatableTopic{Name: name, NumPartitions: -1, ReplicationFactor: -1}
-	for key, value := range map[string]string{"errors.deadletterqueue.group.enable": "true", "message.timestamp.type": "CreateTime"} {
+	for key, value := range configs {
 		c.Configs = append(c.Configs, wire.CreateTopicsRequestCreatableTopicConfig{Name: key, Value: &value})
 	}
 	q.Topics = append(q.Topics, c)
@@ -181,11 +225,19 @@ func (s *Set) letterTopic(ctx context.Context, name string) (*metadata.Topic, er
 func (p *Partition) produce(ctx context.Context, topic *metadata.Topic, s *Settings, l share.Letter) (next int64, err error) {
 	b := record.NewBuilder(p.set.cfg.Codecs, record.BuilderOptions{LeaderEpoch: record.NoLeaderEpoch})
 	next = l.First
-	if s.CopyLetters {
+	isDefault := topic.Name == queue.DefaultLetterTopic
+	if s.CopyLetters || isDefault {
 		err = p.copies(ctx, l, func(r *record.Record) bool {
 			for ; next < r.Offset; next++ {
 				p.letter(b, l, next, nil)
 			}
+			if isDefault {
+				timestamp := record.Header{Key: []byte(queue.HeaderTimestamp), Value: strconv.AppendInt(nil, r.Timestamp, 10)}
+				p.letter(b, l, next, nil, timestamp)
+				next++
+				return b.Size() < letterBytes
+			}
+
 			if b.Count() > 0 && b.Size()+len(r.Key)+len(r.Value)+len(r.Headers) > letterBytes {
 				return false
 			}
@@ -193,11 +245,13 @@ func (p *Partition) produce(ctx context.Context, topic *metadata.Topic, s *Setti
 			next++
 			return true
 		})
-		if err != nil && b.Count() == 0 {
+
+		// A record that cannot be read must not hold up a group that has asked for no copy.
+		if err != nil && b.Count() == 0 && !isDefault {
 			return 0, err
 		}
 	}
-	if !s.CopyLetters || b.Count() == 0 {
+	if b.Count() == 0 {
 		for ; next <= l.Last; next++ {
 			p.letter(b, l, next, nil)
 		}
@@ -259,13 +313,12 @@ func (p *Partition) copies(ctx context.Context, l share.Letter, f func(*record.R
 }
 
 // letter adds one dead letter. r is the record, or nil if it is not copied.
-func (p *Partition) letter(b *record.Builder, l share.Letter, offset int64, r *record.Record) {
+func (p *Partition) letter(b *record.Builder, l share.Letter, offset int64, r *record.Record, headers ...record.Header) {
 	message := "Offset delivery count exceeded the threshold."
 	if l.Rejected {
 		message = "Offset rejected by client."
 	}
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
-	var headers []record.Header
 	if r != nil {
 		for it := r.Headers.Iter(); ; {
 			h, ok := it.Next()

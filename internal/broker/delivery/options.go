@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/queue"
+	"github.com/klamm/klamm/internal/protocol/releases"
 )
 
 // Settings are the configuration of a share group that matters to its share partitions.
@@ -27,6 +28,8 @@ type Settings struct {
 	Renew bool
 	// LetterTopic is the dead letter topic, or empty.
 	LetterTopic string
+	// DefaultLetters says that the cluster may use queue.DefaultLetterTopic.
+	DefaultLetters bool
 	// CopyLetters says that dead letters contain the record, not only where it is.
 	CopyLetters bool
 	// QueueTopic is the topic with which the group forms a job queue, or empty. Options.Queue is set only for that topic.
@@ -78,7 +81,8 @@ func (s *Set) Settings(group string) Settings {
 		LetterTopic: text("errors.deadletterqueue.topic.name"),
 		CopyLetters: text("errors.deadletterqueue.copy.record.enable") == "true",
 	}
-	o.DeadLetters = o.LetterTopic != ""
+	o.DefaultLetters = s.image.Feature(releases.Feature) >= releases.Level08
+	o.DeadLetters = o.LetterTopic != "" || o.DefaultLetters
 	if isQueue {
 		o.QueueTopic = group
 	}
@@ -142,10 +146,12 @@ func ConfigKeys() []config.Key {
 			Doc: "The prefix that names of dead letter topics for share groups must have."},
 		{Name: "errors.deadletterqueue.group.enable", Scope: config.Topic, Kind: config.Boolean, Default: "false",
 			Doc: "Whether share groups may use the topic as a dead letter queue."},
-		{Name: "errors.deadletterqueue.copy.record.enable", Scope: config.Group, Kind: config.Boolean, Default: "false",
-			Doc: "Whether the dead letter topic gets a copy of each record that the group gives up on, instead of a reference (KIP-1191)."},
+		{Name: "errors.deadletterqueue.copy.record.enable", Scope: config.Group, Kind: config.Boolean, Default: "true",
+			Doc: "Whether the dead letter topic gets a copy of each record that the group gives up on, instead of a reference (KIP-1191). " +
+				"Kafka's default is false, which loses the record when its topic deletes it."},
 		{Name: "errors.deadletterqueue.topic.name", Scope: config.Group, Kind: config.String, Default: "",
-			Doc: "The dead letter topic for records that the group gives up on; empty for none (KIP-1191)."},
+			Doc: "The dead letter topic for records that the group gives up on (KIP-1191). " +
+				"Without one, " + queue.DefaultLetterTopic + " says where they are."},
 		{Name: KeyLetterOwner, Scope: config.Group, Kind: config.String, Default: "", Since: "0.6",
 			Doc: "The principal that chose the dead letter topic, unless that was an operator; the brokers set it. " +
 				"A member is refused unless it or this principal may write there."},

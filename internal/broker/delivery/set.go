@@ -28,6 +28,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/releases"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -128,7 +129,8 @@ func (s *Set) spawn(f func(ctx context.Context)) bool {
 // is about to give up. It must run after the observer that changes the replicas' roles.
 func (s *Set) Observe(delta *metadata.Delta, image *metadata.Image) {
 	s.mu.Lock()
-	upgraded := s.image != nil && s.image.Feature(metadata.QueueFeature) != image.Feature(metadata.QueueFeature)
+	changes := func(feature string) bool { return s.image != nil && s.image.Feature(feature) != image.Feature(feature) }
+	upgraded := changes(metadata.QueueFeature) || changes(releases.Feature)
 	s.image = image
 	if len(delta.Configs) > 0 || upgraded {
 		clear(s.settings)

@@ -20,6 +20,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
 // rules say how the partitions of a topic are compared.
@@ -91,7 +92,7 @@ func (c *comparison) chooseTopics(here, there kadm.TopicDetails) (names []string
 	for _, name := range here.Names() {
 		isHeartbeats := name == "heartbeats" || strings.HasSuffix(name, ".heartbeats")
 		switch {
-		case here[name].IsInternal || name == mirrors.StateTopic || copying.IsLocal(name):
+		case here[name].IsInternal || name == mirrors.StateTopic || name == queue.DefaultLetterTopic || copying.IsLocal(name):
 		case strings.HasPrefix(name, "__") || isMirrorMakers(name) || isHeartbeats && hasMirrorMaker:
 			c.leftOut = append(c.leftOut, name)
 		default:

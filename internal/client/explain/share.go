@@ -81,7 +81,7 @@ func droppedText(dropped []shares.Dropped) string {
 	}
 
 	return fmt.Sprintf(" It has given up on at least %s after too many deliveries, such as offset %d of %s/%d, "+
-		"with no dead letter topic to keep them.",
+		"with no dead letter topic to keep them. klamm share redrive returns them while their topic has them.",
 		humanize.Count(total, "record"), dropped[0].Last, dropped[0].Topic, dropped[0].Partition)
 }
 
@@ -108,7 +108,7 @@ func shareCauses(g shares.Description, d shares.Deliveries, all []*facts, rules 
 			Try: "klamm queue describe " + humanize.Quote(g.Group),
 		})
 	} else if d.LetterProblem != "" {
-		list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("Records that it gives up on are lost, because its dead letter topic %s cannot be used: %s.", d.LetterTopic, d.LetterProblem),
+		list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("Records that it gives up on last only as long as their topic keeps them, because its dead letter topic %s cannot be used: %s.", d.LetterTopic, d.LetterProblem),
 			Try: "klamm config explain errors.deadletterqueue.topic.name"})
 	}
 	if len(g.Members) == 0 {

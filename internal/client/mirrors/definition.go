@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/foundation/properties"
 	"github.com/klamm/klamm/internal/protocol/copying"
+	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
 // The keys of a definition, beside the client properties of the source and of its schema registry.
@@ -55,7 +56,7 @@ var mirrorMakerKeys = map[string]string{
 
 // ownTopics are never copied, because every cluster has its own.
 var ownTopics = []string{
-	StateTopic, copying.ReportsTopic, copying.LossesTopic,
+	StateTopic, copying.ReportsTopic, copying.LossesTopic, queue.DefaultLetterTopic,
 	"__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata",
 }
 

@@ -3,25 +3,31 @@ package shares
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/queue"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // RedriveOptions configure Redrive.
 type RedriveOptions struct {
-	// From is the dead letter topic; "" means the one in the group's configuration.
+	// From is the dead letter topic; "" means the one in the group's configuration, and queue.DefaultLetterTopic.
 	From string
 	// To is the topic for all records; "" means the one that each came from.
 	To string
@@ -89,15 +95,56 @@ const (
 )
 
 func (d *redrive) run(ctx context.Context) error {
-	if d.From == "" {
-		of := settings.Describe(ctx, d.cl, settings.Query{Kind: kmsg.ConfigResourceTypeGroupConfig, Names: []string{d.group}})[d.group]
-		if f := of.Failure("could not read the configuration of share group %s", d.group); f != nil {
-			return f
+	if d.From != "" {
+		return d.runFrom(ctx)
+	}
+
+	query := settings.Query{Kind: kmsg.ConfigResourceTypeGroupConfig, Names: []string{d.group}}
+	of := settings.Describe(ctx, d.cl, query)[d.group]
+	if f := of.Failure("could not read the configuration of share group %s", d.group); f != nil {
+		return f
+	}
+
+	own := of.Value(LetterTopicKey)
+	_, isKlamm := of.Row(queue.KeyPaused)
+	switch {
+	case own == "" && (d.o.Remove || !isKlamm):
+		return &failure.Error{
+			Code: failure.CodeNotFound, What: fmt.Sprintf("share group %s has no dead letter topic", d.group),
+			Try: "--from TOPIC, if it had one before",
 		}
-		if d.From = of.Value(LetterTopicKey); d.From == "" {
-			return &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("share group %s has no dead letter topic", d.group), Try: "--from TOPIC, if it had one before"}
+	case own == "":
+		return d.runFromDefault(ctx)
+	}
+
+	// The default topic has what the group gave up on before it had its own, and what that has refused.
+	mayRead := auth.Right{Operation: auth.Read, Resource: auth.Topic, Name: queue.DefaultLetterTopic}
+	if lacks, _ := acls.Lacks(ctx, d.cl, mayRead); isKlamm && !d.o.Remove && !lacks {
+		if err := d.runFromDefault(ctx); err != nil {
+			return err
 		}
 	}
+
+	d.From = own
+	return d.runFrom(ctx)
+}
+
+// runFromDefault is runFrom for queue.DefaultLetterTopic, which exists only once it has a letter.
+func (d *redrive) runFromDefault(ctx context.Context) error {
+	d.From = queue.DefaultLetterTopic
+	if err := client.Forbidden(ctx, auth.Read, auth.Topic, d.From); err != nil {
+		return failure.Wrap(err, "could not read topic %s", d.From)
+	}
+
+	found, err := d.cl.Admin.ListTopics(ctx, d.From)
+	if err == nil && errors.Is(found[d.From].Err, kerr.UnknownTopicOrPartition) {
+		return nil
+	}
+	return d.runFrom(ctx)
+}
+
+// runFrom takes the letters of topic From.
+func (d *redrive) runFrom(ctx context.Context) error {
 	spans, err := records.Resolve(ctx, d.cl, []string{d.From}, nil, records.Whole(), true)
 	if err != nil {
 		return err
@@ -167,6 +214,11 @@ func OwnHeaders(letter *kgo.Record) []kgo.RecordHeader {
 	})
 }
 
+// JobHeaders is OwnHeaders for a job that goes back to its queue. It leaves out a delay, which the queue would refuse.
+func JobHeaders(letter *kgo.Record) []kgo.RecordHeader {
+	return slices.DeleteFunc(OwnHeaders(letter), func(h kgo.RecordHeader) bool { return delay.IsHeader(strings.ToLower(h.Key)) })
+}
+
 // LetterHeader returns what a dead letter says about its record: its topic, partition, offset, group, delivery.count or
 // message.
 func LetterHeader(r *kgo.Record, name string) string {
@@ -212,6 +264,9 @@ func (d *redrive) deliver(ctx context.Context, position string) error {
 		}
 		out := &kgo.Record{Topic: cmp.Or(d.o.To, l.topic), Partition: l.partition, Key: l.record.Key, Value: l.record.Value}
 		out.Headers = OwnHeaders(l.record)
+		if out.Topic == d.group {
+			out.Headers = JobHeaders(l.record)
+		}
 		size, err := d.size(ctx, out.Topic)
 		if err != nil {
 			return err
@@ -279,6 +334,15 @@ func (d *redrive) fetch(ctx context.Context) error {
 	if len(topics) == 0 {
 		return nil
 	}
+
+	// The records of a deleted topic are gone, and their letters must not stop every later run.
+	if found, err := d.cl.Admin.ListTopics(ctx, topics...); err == nil {
+		topics = slices.DeleteFunc(topics, func(t string) bool { return errors.Is(found[t].Err, kerr.UnknownTopicOrPartition) })
+	}
+	if len(topics) == 0 {
+		return nil
+	}
+
 	logs, err := records.Resolve(ctx, d.cl, topics, nil, records.Whole(), true)
 	if err != nil {
 		return err
@@ -317,8 +381,16 @@ func (d *redrive) fetch(ctx context.Context) error {
 	}
 	return records.Read(ctx, d.cl, merged, records.ReadOptions{PartitionBytes: 64 << 10}, func(r *kgo.Record) error {
 		for _, l := range wanted[place{r.Topic, r.Partition, r.Offset}] {
-			l.record = r
+			if l.refersTo(r) {
+				l.record = r
+			}
 		}
 		return nil
 	})
+}
+
+// refersTo reports whether a record at the letter's offset is the one that the group has given up on.
+func (l *letter) refersTo(r *kgo.Record) bool {
+	timestamp := LetterHeader(l.source, strings.TrimPrefix(queue.HeaderTimestamp, letterHeader))
+	return timestamp == "" || timestamp == strconv.FormatInt(r.Timestamp.UnixMilli(), 10)
 }

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client/shares"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/kafka/loss"
+	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/team"
 	"github.com/klamm/klamm/internal/service/access"
@@ -164,7 +166,7 @@ func mayRedrive(q *request, t target) (bool, error) {
 	letters := settings.Describe(q.ctx, q.client, query)[t.name].Value(shares.LetterTopicKey)
 
 	return allOf(
-		on(letters, has(auth.Read, auth.Topic)),
+		on(cmp.Or(letters, queue.DefaultLetterTopic), has(auth.Read, auth.Topic)),
 		on("", has(auth.Write, auth.Topic)),
 		prefixed(shares.RedrivePrefix, has(auth.Read, auth.Group)),
 	)(q, t)

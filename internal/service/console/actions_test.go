@@ -44,7 +44,7 @@ var actionRights = []struct{ path, target, rights, body string }{
 		"write txn:q.klamm-dead-jobs, read group:q.klamm-dead-jobs", ""},
 	{"/queue/pause", "q", "alter-configs group:q", ""},
 	{"/queue/resume", "q", "alter-configs group:q", ""},
-	{"/group/redrive", "q", "write topic:q, describe-configs group:q, read topic:dlq.q, read group:klamm-redrive-q", ""},
+	{"/group/redrive", "q", "write topic:q, describe-configs group:q, read topic:_klamm_dead_letters, read group:klamm-redrive-q", ""},
 	{"/stop/accept", "", "write topic:_klamm_losses", ""},
 	{"/transaction/abort", "x", "write txn:x", ""},
 	{"/subject/register", "t-value", "write topic:t", ""},
