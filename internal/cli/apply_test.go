@@ -289,7 +289,7 @@ func TestDelayedJobsMayBeAsLargeAsTheOthers(t *testing.T) {
 func TestApplyKeepsAQueuesKindOfLockAndItsPause(t *testing.T) {
 	t.Parallel()
 	c := startDeclaredCluster(t)
-	const queues = "queues: {fixed: {lock: 2m}, leased: {attempts: 25}, long: {lock: 20s, max-run: 2h}}"
+	const queues = "queues: {fixed: {lock: 2m, max-run: 0}, leased: {lock: 15s, attempts: 25}, long: {lock: 20s, max-run: 2h}}"
 	c.apply(0, queues, "")
 	c.run("queue describe fixed", "max run +off")
 	c.run("queue describe leased", "max run +30 min")
@@ -298,13 +298,12 @@ func TestApplyKeepsAQueuesKindOfLockAndItsPause(t *testing.T) {
 	c.apply(0, queues, "", "nothing to change")
 	c.run("queue describe leased", "; paused")
 
-	// The first is now as 0.6 has created it.
 	c.apply(0, "queues: {fixed: , long: {lock: 20s}}", "")
 	c.run("queue describe fixed", "max run +off")
 	c.run("queue describe long", "max run +30 min")
 
-	exported := c.run("cluster export --only queues", `fixed:\s+max-run: .?0`, `lock: 20s\s+max-run: 30m`)
-	if strings.Count(exported, "max-run") != 2 || strings.Contains(exported, "paused") {
+	exported := c.run("cluster export --only queues", `fixed:\s+max-run: .?0`, `lock: 20s`)
+	if strings.Count(exported, "max-run") != 1 || strings.Contains(exported, "paused") {
 		t.Errorf("got\n%s", exported)
 	}
 	c.apply(0, exported, "", "nothing to change")

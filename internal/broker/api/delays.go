@@ -12,9 +12,11 @@ import (
 	"sync/atomic"
 
 	"github.com/klamm/klamm/internal/broker/replica"
+	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
@@ -28,6 +30,8 @@ type DelayTopics struct {
 	codecs  *record.Codecs
 	options func(*metadata.Image, string) (commitlog.Options, error)
 	current atomic.Pointer[delaySet]
+	// queues has the topics that are job queues, which refuse delays. The map is immutable.
+	queues atomic.Pointer[map[string]bool]
 }
 
 // delaySet is immutable.
@@ -49,11 +53,14 @@ type delayTopic struct {
 func NewDelayTopics(codecs *record.Codecs, options func(*metadata.Image, string) (commitlog.Options, error)) *DelayTopics {
 	d := &DelayTopics{codecs: codecs, options: options}
 	d.current.Store(&delaySet{replaced: make(chan struct{})})
+	d.queues.Store(&map[string]bool{})
 	return d
 }
 
 // Observe implements feed.Observer.
 func (d *DelayTopics) Observe(delta *metadata.Delta, image *metadata.Image) {
+	d.observeQueues(delta, image)
+
 	before := d.current.Load()
 	names := slices.Collect(maps.Keys(before.topics))
 	for _, t := range delta.Created { // only a new topic can become a delay topic
@@ -77,6 +84,52 @@ func (d *DelayTopics) Observe(delta *metadata.Delta, image *metadata.Image) {
 		d.current.Store(&delaySet{topics: topics, replaced: make(chan struct{})})
 		close(before.replaced)
 	}
+}
+
+func (d *DelayTopics) observeQueues(delta *metadata.Delta, image *metadata.Image) {
+	queues := *d.queues.Load()
+	isCopy := false
+	update := func(topic string) {
+		isQueue := queue.IsQueue(image.Config(metadata.TopicResource, topic))
+		if isQueue == queues[topic] {
+			return
+		}
+		if !isCopy {
+			queues, isCopy = maps.Clone(queues), true
+		}
+
+		delete(queues, topic)
+		if isQueue {
+			queues[topic] = true
+		}
+	}
+
+	for _, resource := range delta.Configs {
+		update(resource.Name)
+	}
+	for _, topic := range slices.Concat(delta.Deleted, delta.Created) {
+		update(topic.Name)
+	}
+	d.queues.Store(&queues)
+}
+
+// checkJobs refuses the jobs of a queue that ask for a delay, because they would run at once. d may be nil.
+func (d *DelayTopics) checkJobs(p *replica.Partition, produced *replica.Produced, c *rpc.Call) error {
+	if d == nil || !(*d.queues.Load())[p.Topic()] {
+		return nil
+	}
+
+	now := c.Wall().UnixMilli()
+	return checkEach(p, produced, d.codecs, func(r *record.Record) error {
+		headers := r.Headers.Iter()
+		for h, ok := headers.Next(); ok; h, ok = headers.Next() {
+			if delay.AsksToWait(string(h.Key), h.Value, now) {
+				return fmt.Errorf("it has the header %s, but the queue's own topic delivers at once; send it to %s.later",
+					h.Key, p.Topic())
+			}
+		}
+		return nil
+	})
 }
 
 // Await returns the delay topics, sorted by name, once they differ from known. It fails only if ctx ends.
@@ -141,12 +194,17 @@ func (d *DelayTopics) find(name string) (t delayTopic, ok bool) {
 
 // checkBatch notes the invalid records in produced.
 func (t delayTopic) checkBatch(p *replica.Partition, produced *replica.Produced, codecs *record.Codecs, now int64) error {
+	return checkEach(p, produced, codecs, func(r *record.Record) error { return t.checkRecord(r, now) })
+}
+
+// checkEach notes the records that check refuses in produced.
+func checkEach(p *replica.Partition, produced *replica.Produced, codecs *record.Codecs, check func(*record.Record) error) error {
 	var index int32
 	for r, err := range record.All(produced.Records, codecs, record.OutputLimit(p.Options().MaxMessageBytes)) {
 		if err != nil {
 			return err
 		}
-		if err := t.checkRecord(r, now); err != nil {
+		if err := check(r); err != nil {
 			produced.RecordErrors = append(produced.RecordErrors, record.RecordError{Index: index, Message: err.Error()})
 		}
 		if len(produced.RecordErrors) == maxInvalidRecords {

@@ -194,6 +194,10 @@ func (api *produceAPI) checkRecords(ctx context.Context, c *rpc.Call, l *slot, t
 		validations = slices.Concat(validations, api.schemas.Validations(t.Target))
 	}
 
+	if err := api.delays.checkJobs(l.partition, &l.produced, c); err != nil {
+		return err
+	}
+
 	if len(validations) == 0 {
 		return nil
 	}

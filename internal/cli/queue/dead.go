@@ -77,18 +77,19 @@ Without ids, it moves all of them. klamm queue dead shows the ids.`,
 func discard(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "discard NAME [ID...]", Short: "Delete dead jobs of a queue", Args: app.AtLeast("NAME"),
-		Long: "Delete dead jobs. Without ids, it deletes all of them. klamm queue dead shows the ids.",
+		Long: "Delete the dead jobs with some ids, or with --all every one. klamm queue dead shows the ids.",
 		Example: "  klamm queue discard emails 0:17 0:42        # asks for confirmation\n" +
-			"  klamm queue discard emails -y",
+			"  klamm queue discard emails --all -y",
 		ValidArgsFunction: app.CompleteOnce(completeQueues(a)),
 	}
 	harm := app.HarmFlags(c)
+	all := c.Flags().Bool("all", false, "delete all dead jobs")
 	_ = c.RegisterFlagCompletionFunc("confirm", completeQueues(a))
 
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
 		name, ids := args[0], args[1:]
 		shown := queues.Extent{} // the user confirms these jobs, and not those that die while the question is open
-		planned, err := queues.Discard(ctx, cl, name, queues.SettleOptions{IDs: ids, DryRun: true, Extent: shown})
+		planned, err := queues.Discard(ctx, cl, name, queues.SettleOptions{IDs: ids, All: *all, DryRun: true, Extent: shown})
 		if err != nil {
 			return err
 		}
@@ -101,7 +102,7 @@ func discard(a *app.App) *cobra.Command {
 			return err
 		}
 
-		done, err := queues.Discard(ctx, cl, name, queues.SettleOptions{IDs: ids, Extent: shown})
+		done, err := queues.Discard(ctx, cl, name, queues.SettleOptions{IDs: ids, All: *all, Extent: shown})
 		if err != nil {
 			return err
 		}

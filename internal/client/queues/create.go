@@ -163,7 +163,8 @@ func (c *creation) planned(key string) int64 {
 	return n
 }
 
-// planLease chooses between leases and a fixed lock. A queue that is only completed keeps what it has.
+// planLease gives a new queue leases. They are written down, because brokers of 0.7 have a fixed lock by default.
+// A queue that is only completed keeps what it has.
 func (c *creation) planLease(ctx context.Context) (err error) {
 	c.leases, err = HasLeases(ctx, c.cl)
 	if err != nil {
@@ -172,15 +173,8 @@ func (c *creation) planLease(ctx context.Context) (err error) {
 
 	switch {
 	case c.group[queue.KeyMaxRun] == "0" && !c.leases:
-		delete(c.group, queue.KeyMaxRun) // that is the default, and older brokers do not know the key
-	case c.group[queue.KeyMaxRun] != "":
-	case !c.isNew() || ChoosesLock(c.group):
-		if c.isNew() && c.planned(queue.KeyMaxRun) > 0 { // an interrupted call with other flags has set it
-			c.group[queue.KeyMaxRun] = "0"
-		}
-		if c.leases && c.planned(queue.KeyMaxRun) == 0 {
-			c.note("its lock is fixed, so a job that takes longer runs twice; to change that: %s", leaseCommand(c.name))
-		}
+		delete(c.group, queue.KeyMaxRun) // the lock is fixed anyway, and older brokers do not know the key
+	case c.group[queue.KeyMaxRun] != "", !c.isNew():
 	case c.leases:
 		c.group[queue.KeyMaxRun] = DefaultMaxRun()
 	default:
@@ -330,7 +324,7 @@ func (c *creation) validate(ctx context.Context) error {
 }
 
 func (c *creation) apply(ctx context.Context) error {
-	// Once the topic is a queue, another call would take it for one with a fixed lock, and keep that.
+	// Once the topic is a queue, another call would leave its max run as it is.
 	if maxRun := c.group[queue.KeyMaxRun]; maxRun != "" {
 		if err := (Spec{Group: map[string]string{queue.KeyMaxRun: maxRun}}).setConfigs(ctx, c.cl, c.name); err != nil {
 			return err

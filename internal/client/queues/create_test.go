@@ -1,16 +1,21 @@
 package queues_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/queues"
+	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/kafka/sharemember"
 	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
@@ -21,7 +26,7 @@ func (f fixture) describe(name string) queues.Description {
 	return d
 }
 
-func TestANewQueueHasLeasesUnlessItChoosesOnlyItsLock(t *testing.T) {
+func TestANewQueueHasLeasesUnlessItTurnsThemOff(t *testing.T) {
 	f := newFixture(t, queues.Spec{})
 
 	for i, c := range []struct {
@@ -29,7 +34,7 @@ func TestANewQueueHasLeasesUnlessItChoosesOnlyItsLock(t *testing.T) {
 		want  int64
 	}{
 		{nil, 1_800_000},
-		{map[string]string{queues.KeyLock: "120000"}, 0},
+		{map[string]string{queues.KeyLock: "120000"}, 1_800_000},
 		{map[string]string{queues.KeyLock: "20000", queue.KeyMaxRun: "60000", queues.KeyAttempts: "25"}, 60_000},
 		{map[string]string{queue.KeyMaxRun: "0"}, 0},
 	} {
@@ -53,8 +58,38 @@ func TestANewQueueHasLeasesUnlessItChoosesOnlyItsLock(t *testing.T) {
 	}
 }
 
+func TestAQueueThatSetsNoMaxRunHasLeases(t *testing.T) {
+	f := newFixture(t, queues.Spec{})
+
+	unset := []settings.Change{{Key: queue.KeyMaxRun, Op: kmsg.IncrementalAlterConfigOpDelete}}
+	f.must(nil, settings.Alter(t.Context(), f.cl, kmsg.ConfigResourceTypeGroupConfig, []string{"q"}, unset, false)[0].Err)
+
+	f.send(f.cl, "job")
+	f.work(1, 1, func(job *kgo.Record) sharemember.Verdict {
+		if got := sharemember.MaxRun(job); got != queue.DefaultMaxRun {
+			t.Errorf("the broker's max run is %s", got)
+		}
+		return sharemember.Accept
+	})
+}
+
+func TestAQueueRefusesAJobThatAsksForADelay(t *testing.T) {
+	f := newFixture(t, queues.Spec{})
+
+	for header, isRefused := range map[string]bool{
+		"x-delay=5000": true, "X-Delay=5000": true, "x-delay=soon": true, "x-deliver-at=9000000000000": true,
+		"x-delay=0": false, "x-delay=-5000": false, "x-deliver-at=1000000000000": false, "other=5000": false,
+	} {
+		key, value, _ := strings.Cut(header, "=")
+		job := &kgo.Record{Topic: "q", Headers: []kgo.RecordHeader{{Key: key, Value: []byte(value)}}}
+		if err := f.cl.ProduceSync(t.Context(), job).FirstErr(); errors.Is(err, kerr.InvalidRecord) != isRefused {
+			t.Errorf("%s: %v", header, err)
+		}
+	}
+}
+
 func TestWithoutTheFeatureLevelANewQueueHasAFixedLockAndSaysSo(t *testing.T) {
-	f := newFixture(t, queues.Spec{Group: map[string]string{queues.KeyLock: "20000"}})
+	f := newFixture(t, queues.Spec{Group: map[string]string{queue.KeyMaxRun: "0"}})
 
 	lower := kmsg.NewPtrUpdateFeaturesRequest()
 	lower.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{

@@ -96,7 +96,10 @@ func TestSomeDeadJobsAreRetriedOrDiscardedAndTheOthersStayAsTheyWere(t *testing.
 	}
 	f.await("1 waiting 0 delayed 0 running 3 dead")
 
-	if done, err := queues.Discard(t.Context(), f.cl, "q", ids()); done.Found != 3 || err != nil {
+	if _, err := queues.Discard(t.Context(), f.cl, "q", ids()); !strings.Contains(fmt.Sprint(err), "nothing was discarded") {
+		t.Errorf("without ids: %v", err)
+	}
+	if done, err := queues.Discard(t.Context(), f.cl, "q", queues.SettleOptions{All: true}); done.Found != 3 || err != nil {
 		t.Errorf("got %+v, %v", done, err)
 	}
 	f.await("1 waiting 0 delayed 0 running 0 dead")
@@ -105,7 +108,7 @@ func TestSomeDeadJobsAreRetriedOrDiscardedAndTheOthersStayAsTheyWere(t *testing.
 func TestDiscardingAllSparesTheJobsThatHaveDiedSinceItsDryRun(t *testing.T) {
 	f := withDeadJobs(t, 2)
 	shown := queues.Extent{}
-	f.must(queues.Discard(t.Context(), f.cl, "q", queues.SettleOptions{DryRun: true, Extent: shown}))
+	f.must(queues.Discard(t.Context(), f.cl, "q", queues.SettleOptions{All: true, DryRun: true, Extent: shown}))
 
 	f.send(f.cl, "late")
 	f.work(1, 1, func(*kgo.Record) sharemember.Verdict { return sharemember.Reject })
@@ -113,7 +116,7 @@ func TestDiscardingAllSparesTheJobsThatHaveDiedSinceItsDryRun(t *testing.T) {
 		f.await("3 dead")
 	}
 
-	f.must(queues.Discard(t.Context(), f.cl, "q", queues.SettleOptions{Extent: shown}))
+	f.must(queues.Discard(t.Context(), f.cl, "q", queues.SettleOptions{All: true, Extent: shown}))
 	if left := f.dead(); len(left) != 1 || left[0].Value != "late" {
 		t.Errorf("got %+v", left)
 	}

@@ -33,16 +33,10 @@ func HasLeases(ctx context.Context, cl *client.Client) (bool, error) {
 // DefaultMaxRun returns the value of queue.KeyMaxRun for a new queue.
 func DefaultMaxRun() string { return millisText(queue.DefaultMaxRun) }
 
-// ChoosesLock reports whether the configs of a new queue's group say how long a worker keeps a job. Then it does not get
-// DefaultMaxRun, because a program that sets only the lock may rely on its end.
-func ChoosesLock(group map[string]string) bool {
-	return group[queue.KeyMaxRun] != "" || group[KeyLock] != ""
-}
-
 // NoLeases says why a new queue of a cluster without HasLeases has a fixed lock, and how to change that.
 func NoLeases(name string) string {
 	return "queue " + name + " has a fixed lock, so a slow job can run twice; once all nodes run this release, run " +
-		"klamm cluster upgrade, and " + leaseCommand(name)
+		"klamm cluster upgrade"
 }
 
 func leaseCommand(name string) string {

@@ -28,8 +28,10 @@ const (
 
 // SettleOptions configure Retry and Discard.
 type SettleOptions struct {
-	// IDs selects dead jobs by DeadJob.ID. None means all.
+	// IDs selects dead jobs by DeadJob.ID. For Retry, none means all.
 	IDs []string
+	// All makes Discard delete all dead jobs. It needs this or IDs, because a list that is empty by mistake must delete nothing.
+	All bool
 	// DryRun only counts them.
 	DryRun bool
 	// Extent is filled by a dry run. With the same one, the real call spares the jobs that have died since. It may be nil.
@@ -74,6 +76,13 @@ func (s *settlement) redrive(ctx context.Context, why string) (shares.Redriven, 
 
 // Discard deletes dead jobs. Found of its result counts them.
 func Discard(ctx context.Context, cl *client.Client, name string, o SettleOptions) (shares.Redriven, error) {
+	if o.All == (len(o.IDs) > 0) {
+		return shares.Redriven{}, &failure.Error{
+			Code: failure.CodeUsage, What: "nothing was discarded", Why: "name either the ids of dead jobs, or --all",
+			Try: "klamm queue dead " + humanize.Quote(name),
+		}
+	}
+
 	s, err := newSettlement(ctx, cl, name, o)
 	if err != nil {
 		return shares.Redriven{}, err

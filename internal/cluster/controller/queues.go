@@ -22,7 +22,7 @@ func queueSetting(values map[string]string) (setting string, level int16) {
 	switch target := delay.Target(values); {
 	case queue.IsPaused(values):
 		return queue.KeyPaused + "=true", queue.LeaseLevel
-	case queue.MaxRun(values) > 0:
+	case queue.AsksForLeases(values):
 		return queue.KeyMaxRun + "=" + values[queue.KeyMaxRun], queue.LeaseLevel
 	case strings.TrimSpace(values[ordering]) == strict:
 		return ordering + "=" + strict, 1
@@ -52,7 +52,7 @@ func checkQueueLevel(img *metadata.Image, setting string, level int16) error {
 // ones. A group with queue.KeyMaxRun counts as a queue, so that a copy can be configured before its topic exists.
 func checkGroupLimits(img *metadata.Image, env *Env, group string, values map[string]string) error {
 	layers := env.layers(img, nil)
-	widens := isQueue(img, group) || queue.MaxRun(values) > 0
+	widens := isQueue(img, group) || queue.AsksForLeases(values)
 
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		n, err := strconv.ParseInt(values[key], 10, 64)

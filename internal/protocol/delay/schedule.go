@@ -68,6 +68,21 @@ func (s *Schedule) Add(key string, value []byte) error {
 	return nil
 }
 
+// AsksToWait reports whether a header of a record that is appended now means that it is not due yet, or may be meant that
+// way. RabbitMQ negates HeaderDelay once a message has waited, so a negative one does not.
+func AsksToWait(key string, value []byte, now int64) bool {
+	switch {
+	case strings.EqualFold(key, HeaderDelay):
+		millis, ok := parseDigits(value)
+		return millis > 0 || !ok && (len(value) == 0 || value[0] != '-')
+	case strings.EqualFold(key, HeaderDeliverAt):
+		millis, _ := parseDigits(value)
+		return millis < minDeliverAt || millis > now
+	}
+
+	return false
+}
+
 // Check returns an error if a record that is appended now would wait for longer than maxDelay. Both are in milliseconds.
 func (s Schedule) Check(now, maxDelay int64) error {
 	if s.Due(now)-now <= maxDelay {

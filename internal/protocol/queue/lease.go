@@ -25,7 +25,7 @@ const (
 )
 
 const (
-	// DefaultMaxRun is the KeyMaxRun of a new queue.
+	// DefaultMaxRun is the KeyMaxRun of a queue that sets none.
 	DefaultMaxRun = 30 * time.Minute
 	// MaxAttempts is the most attempts that a queue may have, unless the brokers allow more to all share groups.
 	MaxAttempts = 1000
@@ -50,10 +50,20 @@ type Heartbeats struct {
 	SilentMs map[string]int64 `json:"silent_ms"`
 }
 
-// MaxRun returns the KeyMaxRun in a group's own configs, or 0.
+// MaxRun returns the KeyMaxRun of a queue whose group has some configs of its own. It applies from LeaseLevel on.
 func MaxRun(configs map[string]string) time.Duration {
-	millis, _ := strconv.ParseInt(strings.TrimSpace(configs[KeyMaxRun]), 10, 64) // checked when it was set
+	value, isSet := configs[KeyMaxRun]
+	if !isSet {
+		return DefaultMaxRun
+	}
+
+	millis, _ := strconv.ParseInt(strings.TrimSpace(value), 10, 64) // checked when it was set
 	return time.Duration(millis) * time.Millisecond
+}
+
+// AsksForLeases reports whether a group's own configs have a KeyMaxRun above 0.
+func AsksForLeases(configs map[string]string) bool {
+	return configs[KeyMaxRun] != "" && MaxRun(configs) > 0
 }
 
 // IsPaused reports whether a group's own configs stop the delivery of jobs.
@@ -90,8 +100,9 @@ func Reason(text string) string {
 func groupKeys() []config.Key {
 	return []config.Key{
 		{
-			Name: KeyMaxRun, Scope: config.Group, Kind: config.Long, Default: "0", Since: "0.7",
-			Check: config.Range(0, longestRun.Milliseconds()),
+			Name: KeyMaxRun, Scope: config.Group, Kind: config.Long, Since: "0.7",
+			Default: strconv.FormatInt(DefaultMaxRun.Milliseconds(), 10),
+			Check:   config.Range(0, longestRun.Milliseconds()),
 			Doc: "How long the brokers extend the lock on a queue's job while its worker sends heartbeats, in milliseconds. " +
 				"Above 0, each worker also reads all partitions, and gets about as many jobs as it finishes in a second. " +
 				"With 0, the lock is fixed.",

@@ -91,6 +91,7 @@ func listDeadJobs(q *request) (any, error) {
 type deadJobs struct {
 	Name string
 	IDs  []string
+	All  bool // only a discard needs it
 }
 
 func retryDeadJobs(q *request) (any, error) {
@@ -124,7 +125,7 @@ func discardDeadJobs(q *request) (any, error) {
 	}
 
 	return events(func(ctx context.Context, send sender) error {
-		done, err := queues.Discard(ctx, q.client, body.Name, queues.SettleOptions{IDs: body.IDs})
+		done, err := queues.Discard(ctx, q.client, body.Name, queues.SettleOptions{IDs: body.IDs, All: body.All})
 		if err != nil {
 			return err
 		}

@@ -291,15 +291,8 @@ func (e *exporter) topicsAndGroups(ctx context.Context) error {
 		}
 	}
 	foldQueues(e.out, e.state, queues.DeadPrefix(ctx, e.Client))
-	if len(e.out.Queues) > 0 {
-		// Without the feature level nobody has chosen a fixed lock, and the file stays readable for the earlier release.
-		hasLeases, err := queues.HasLeases(ctx, e.Client)
-		e.lacks(err)
-		for _, q := range e.out.Queues {
-			if hasLeases {
-				exportMaxRun(q.Group)
-			}
-		}
+	for _, q := range e.out.Queues {
+		exportMaxRun(q.Group)
 	}
 
 	if !e.wants(manifest.Topics) {

@@ -1,7 +1,6 @@
 package converge
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -106,8 +105,8 @@ func (p *planner) checkQueues(ctx context.Context) {
 	}
 }
 
-// completeQueues decides on the max-run of the queues whose files leave it out. A new queue gets leases. An existing one
-// keeps either them or its fixed lock, because programs may rely on both.
+// completeQueues decides on the max-run of the queues whose files leave it out. Each has leases, unless somebody has chosen
+// a fixed lock for it with 0.
 func (p *planner) completeQueues(ctx context.Context) (err error) {
 	if len(p.files.Queues) == 0 {
 		return nil
@@ -120,14 +119,14 @@ func (p *planner) completeQueues(ctx context.Context) (err error) {
 		want, have := p.want.Groups[name], p.state.Groups[name]
 
 		switch maxRun := have[queue.KeyMaxRun]; {
-		case want[queue.KeyMaxRun] == "0" && maxRun == "":
-			delete(want, queue.KeyMaxRun) // that is the default, and older brokers do not know the key
+		case want[queue.KeyMaxRun] == "0" && maxRun == "" && !p.hasLeases:
+			delete(want, queue.KeyMaxRun) // the lock is fixed anyway, and older brokers do not know the key
 		case has(want, queue.KeyMaxRun):
 		case p.isQueue(name) && maxRun == "0":
 			want[queue.KeyMaxRun] = maxRun
 		case p.isQueue(name) && maxRun != "":
 			want[queue.KeyMaxRun] = queues.DefaultMaxRun()
-		case p.isQueue(name), queues.ChoosesLock(want):
+		case p.isQueue(name):
 		case p.hasLeases:
 			want[queue.KeyMaxRun] = queues.DefaultMaxRun()
 		default:
@@ -137,17 +136,10 @@ func (p *planner) completeQueues(ctx context.Context) (err error) {
 	return nil
 }
 
-// exportMaxRun writes a queue's max-run only if a new queue with its other settings would get another one.
+// exportMaxRun leaves out a queue's max-run if a new queue would get the same.
 func exportMaxRun(group reconcile.Values) {
-	maxRun := cmp.Or(group[queue.KeyMaxRun], "0")
-	delete(group, queue.KeyMaxRun)
-
-	usual := queues.DefaultMaxRun()
-	if queues.ChoosesLock(group) {
-		usual = "0"
-	}
-	if maxRun != usual {
-		group[queue.KeyMaxRun] = maxRun
+	if group[queue.KeyMaxRun] == queues.DefaultMaxRun() {
+		delete(group, queue.KeyMaxRun)
 	}
 }
 
