@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service/connect/java"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
 	"github.com/klamm/klamm/internal/service/secrets"
@@ -254,6 +255,8 @@ func (h *Herder) Delete(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+
+	h.forgetSecrets(ctx, deleted)
 	if deleted.InJava() {
 		// Java's workers then treat a new connector of this name as new. If this fails, they get the change a moment later.
 		_ = h.java.Load().Align(ctx, name)
@@ -264,6 +267,21 @@ func (h *Herder) Delete(ctx context.Context, name string) error {
 		h.statuses.Delete(store.Job{Connector: name, Task: task})
 	}
 	return h.forgetTopics(ctx, name)
+}
+
+// forgetSecrets makes sure that compaction removes the passwords of a deleted connector from the config topics.
+func (h *Herder) forgetSecrets(ctx context.Context, deleted store.Connector) {
+	if h.o.Mode == Standalone { // it keeps them in memory
+		return
+	}
+
+	topics := []store.Topic{h.o.Worker.Topic("config")}
+	if deleted.InJava() {
+		topics = append(topics, store.Topic{Name: topics[0].Name + java.Suffix})
+	}
+	for _, t := range topics {
+		_ = t.LimitLag(ctx, h.cl) // the connector is deleted anyway, and the next deletion tries again
+	}
 }
 
 // SetTarget resumes, pauses or stops a connector. A stopped one has no tasks.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -138,6 +139,7 @@ type Configs struct {
 
 	mu         sync.Mutex           // guards what follows
 	connectors map[string]Connector // includes deleted ones, whose Config is nil
+	taskKeys   map[Job]bool         // the tasks whose configuration is in the topic, also those of earlier generations
 	commits    int
 	levels     []Level
 	authority  string
@@ -154,7 +156,7 @@ type Level struct {
 
 // NewConfigs returns configurations in a topic, or in memory if o is nil. It calls changed, which must not block, after each record.
 func NewConfigs(o *statelog.Options, changed func()) *Configs {
-	c := &Configs{changed: changed, connectors: map[string]Connector{}}
+	c := &Configs{changed: changed, connectors: map[string]Connector{}, taskKeys: map[Job]bool{}}
 	if o != nil {
 		c.log = statelog.New(*o, c)
 	}
@@ -228,13 +230,22 @@ func (c *Configs) Snapshot() (s Snapshot) {
 }
 
 // Update writes the records that decide returns, all or none, with no other write in between. It may call decide again.
+// With them, it deletes the tasks' configurations that belong to no connector any more.
 func (c *Configs) Update(ctx context.Context, decide func(Snapshot) ([]Record, error)) error {
-	if c.log != nil {
-		return c.log.Update(ctx, func() ([]Record, error) { return decide(c.snapshot()) })
+	decideAll := func() ([]Record, error) {
+		records, err := decide(c.snapshot())
+		if err != nil || len(records) == 0 {
+			return nil, err
+		}
+		return append(records, c.orphanedTasks(records)...), nil
 	}
+	if c.log != nil {
+		return c.log.Update(ctx, decideAll)
+	}
+
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	records, err := decide(c.snapshot())
+	records, err := decideAll()
 	if err != nil {
 		return err
 	}
@@ -242,6 +253,34 @@ func (c *Configs) Update(ctx context.Context, decide func(Snapshot) ([]Record, e
 		err = errors.Join(err, c.Apply(r.Key, r.Value))
 	}
 	return err
+}
+
+// orphanedTasks returns tombstones for the tasks of connectors that do not exist after a write. Their configurations hold
+// passwords, and compaction keeps them otherwise. They include tasks that a connector had before it was stopped or scaled
+// down, and those that Java's worker has left behind.
+func (c *Configs) orphanedTasks(write []Record) (tombstones []Record) {
+	const limit = 1000 // so that the write stays small; the next one continues
+
+	hasValue := map[string]bool{}
+	for _, r := range write {
+		hasValue[string(r.Key)] = r.Value != nil
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for _, job := range slices.SortedFunc(maps.Keys(c.taskKeys), Job.Compare) {
+		exists, isWritten := hasValue[prefixConnector+job.Connector]
+		if !isWritten {
+			exists = c.connectors[job.Connector].Config != nil
+		}
+
+		key := prefixTask + job.String()
+		if _, isWritten := hasValue[key]; !exists && !isWritten && len(tombstones) < limit {
+			tombstones = append(tombstones, Record{Key: []byte(key)})
+		}
+	}
+	return tombstones
 }
 
 // TakeLevels returns the requests for loggers that were read since the last call.
@@ -257,6 +296,7 @@ func (c *Configs) Reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	clear(c.connectors)
+	clear(c.taskKeys)
 	c.authority = ""
 	c.isolation = nil
 }
@@ -324,6 +364,10 @@ func (c *Configs) apply(key, value []byte, from origin) error {
 }
 
 func (c *Configs) applyTombstone(prefix, name string) {
+	if job, err := parseTask(name); prefix == prefixTask && err == nil {
+		delete(c.taskKeys, job)
+	}
+
 	connector, known := c.connectors[name]
 	switch {
 	case !known:
@@ -357,6 +401,7 @@ func (c *Configs) applyValue(prefix, name string, v configValue, from origin) (e
 			connector.pending = map[int]map[string]string{}
 		}
 		connector.pending[job.Task] = withoutNulls(v.Properties)
+		c.taskKeys[job] = true
 	case prefixCommit:
 		c.commits++
 		connector.commit(v.Tasks, c.commits)

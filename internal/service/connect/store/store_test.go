@@ -54,6 +54,17 @@ func TestTheConfigTopicIsReadInAnyOrderThatCompactionLeaves(t *testing.T) {
 	}
 }
 
+func TestDeletingAConnectorDeletesEveryTaskThatItEverHad(t *testing.T) {
+	const stopped = `task-a-1-1 {"properties":{}}` + "\n" + `commit-a-1 {"tasks":0}` + "\n"
+	const others = `task-gone-0 {"properties":{}}` + "\n" + `connector-b {"properties":{}}` + "\n" + `task-b-0 {"properties":{}}`
+	c := replay(connector + oneTask + stopped + others)
+
+	err := c.Update(t.Context(), func(s Snapshot) ([]Record, error) { return DeleteRecords(s["a-1"]), nil })
+	if err != nil || len(c.taskKeys) != 1 || !c.taskKeys[Job{"b", 0}] {
+		t.Errorf("the topic keeps %v: %v", c.taskKeys, err)
+	}
+}
+
 func TestALateUnassignedDoesNotReplaceANewerStatus(t *testing.T) {
 	s, job := NewStatuses(nil, &statelog.Guard{}), Job{"c", 0}
 	running := Status{State: StateRunning, Worker: "new", Generation: 5}

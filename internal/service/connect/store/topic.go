@@ -14,8 +14,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/acls"
+	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 const (
@@ -27,6 +30,10 @@ const (
 	maxPause = time.Hour
 	// segmentBytes lets compaction keep up with sources that commit often. It never touches the last segment.
 	segmentBytes = "16777216"
+
+	keyMaxLag = "max.compaction.lag.ms"
+	// maxSecretLag is an hour.
+	maxSecretLag = "3600000"
 )
 
 // Topic describes an internal topic.
@@ -85,6 +92,24 @@ func (t Topic) CreateCompacted(ctx context.Context, cl *client.Client, guard *st
 			return err
 		}
 	}
+}
+
+// LimitLag has the brokers compact an existing config topic every hour, so that deleted and replaced passwords leave it. By
+// default, such a small topic is hardly ever compacted. It keeps a limit that somebody has chosen, and does nothing if the
+// client may not change the topic.
+func (t Topic) LimitLag(ctx context.Context, cl *client.Client) error {
+	lacks, err := acls.Lacks(ctx, cl, auth.Right{Operation: auth.AlterConfigs, Resource: auth.Topic, Name: t.Name})
+	if lacks || err != nil {
+		return err
+	}
+
+	query := settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{t.Name}, Keys: []string{keyMaxLag}}
+	if row, ok := settings.Describe(ctx, cl, query)[t.Name].Row(keyMaxLag); !ok || !row.IsDefault() {
+		return nil
+	}
+
+	change := settings.Change{Key: keyMaxLag, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(maxSecretLag)}
+	return settings.Alter(ctx, cl, kmsg.ConfigResourceTypeTopic, []string{t.Name}, []settings.Change{change}, false)[0].Err
 }
 
 // Exists reports whether the topic exists.
