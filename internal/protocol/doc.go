@@ -23,6 +23,7 @@
 //   - cuts: where all partitions ended at one instant, as brokers tell a standby
 //   - points: what they share about restore points: keys, objects, the state in the metadata, and clients' queries
 //     (format.go, queries.go)
+//   - confidential: which records hold Connect's passwords, so that readers do not show them
 //   - saturation: what brokers tell clients about disks that limit producers
 //   - stuck: when a group counts as stuck, and what coordinators tell clients about that
 //   - copying: which settings a clone, an import, a mirror or a restore gets (class.go, filter.go)

@@ -14,6 +14,8 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/recordcmd"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/settings"
 )
@@ -55,14 +57,16 @@ func count(a *app.App) *cobra.Command {
   klamm topic count orders --exact
   klamm topic count orders --by hour --range @-1d:now
   klamm topic count orders --by key -n 10        # the 10 keys with the most records`,
-		Long: "Count the records of topics. The command takes the count from the offsets, which is fast, but too\nhigh if compaction or transactions left gaps. With --exact, --by key or --by hour, it reads all\nrecords.\n\n" + recordcmd.RangeHelp,
+		Long: "Count the committed records of topics. If compaction or transactions may have left gaps between\n" +
+			"their offsets, the command reads them. Above 10 million offsets it gives an upper bound instead,\n" +
+			"unless you add --exact, --by key or --by hour.\n\n" + recordcmd.RangeHelp,
 	}
 	form := app.OutputFlag(c)
 	f := c.Flags()
 	exact := f.Bool("exact", false, "read and count the records")
 	by := f.String("by", "topic", "count by topic, partition, hour or key")
 	top := f.IntP("num", "n", 0, "show only the rows with the most records")
-	s := newScan(a, c, "counted", "range", "range to count", "read_uncommitted")
+	s := newScan(a, c, "counted", "range", "range to count")
 	s.partial = true
 	_ = c.RegisterFlagCompletionFunc("by", app.CompleteValues("topic", "partition", "hour", "key"))
 	c.ValidArgsFunction = a.CompleteTopics()
@@ -74,7 +78,8 @@ func count(a *app.App) *cobra.Command {
 			return err
 		}
 		defer s.cl.Close()
-		count := s.ofOffsets
+		s.o.NoSecrets = false // it shows no values
+		count := s.quickly
 		if *exact || *by == "hour" || *by == "key" {
 			count = s.ofRecords
 		}
@@ -86,7 +91,7 @@ func count(a *app.App) *cobra.Command {
 			slices.SortStableFunc(rows, func(x, y tally) int { return cmp.Compare(y.Records, x.Records) })
 			rows = rows[:min(*top, len(rows))]
 		}
-		if form.Human() && slices.ContainsFunc(rows, func(t tally) bool { return t.AtMost }) {
+		if mayBeHigh(rows) {
 			a.Say("the counts may be too high, because compaction and transactions leave gaps; --exact reads the records")
 		}
 		if err := app.PrintList(a, form, tallies(rows, *by)); err != nil {
@@ -112,6 +117,29 @@ func tallies(rows []tally, by string) app.List[tally] {
 		l.Columns = append(l.Columns, app.Column[tally]{Name: "bytes"})
 	}
 	return l
+}
+
+func mayBeHigh(rows []tally) bool {
+	return slices.ContainsFunc(rows, func(t tally) bool { return t.AtMost })
+}
+
+// quickly counts offsets. Where that may be wrong, it reads the records, unless they are too many or the user may not.
+func (s *scan) quickly(ctx context.Context, by string) ([]tally, error) {
+	const mostRead = 10_000_000
+
+	rows, err := s.ofOffsets(ctx, by)
+	if err != nil || !mayBeHigh(rows) || records.Total(s.spans) > mostRead {
+		return rows, err
+	}
+	if _, err := records.Readable(client.WithRightsCheck(ctx, acls.RightsCheck(s.cl)), s.spans); err != nil {
+		return rows, nil
+	}
+
+	rows, err = s.ofRecords(ctx, by)
+	for i := range rows {
+		rows[i].Bytes = nil // the columns do not depend on how it has counted
+	}
+	return rows, err
 }
 
 // ofOffsets counts offsets.

@@ -40,7 +40,7 @@ func export(a *app.App) *cobra.Command {
 			"If a partition has no leader, the others are exported, and the exit code is 7.\n\n" + recordcmd.RangeHelp,
 	}
 	f := c.Flags()
-	e := exporting{scan: newScan(a, c, "exported", "offset", "range to export", "read_committed")}
+	e := exporting{scan: newScan(a, c, "exported", "offset", "range to export")}
 	e.partial = true
 	f.BoolVar(&e.binary, "binary", false, "use the binary format")
 	f.StringVar(&e.file, "file", "", "output file (default: standard output)")

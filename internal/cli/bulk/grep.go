@@ -38,7 +38,7 @@ func grep(a *app.App) *cobra.Command {
 			celHelp + "\n\n" + recordcmd.RangeHelp + "\n\n" + recordcmd.FormHelp,
 	}
 	f := c.Flags()
-	s := newScan(a, c, "searched", "offset", "range to search", "read_uncommitted")
+	s := newScan(a, c, "searched", "offset", "range to search")
 	s.partial = true
 	count := f.BoolP("count", "c", false, "print only the number of matching records")
 	limit := f.Int64P("num", "n", 0, "stop after this many matching records")

@@ -39,7 +39,7 @@ crash, it can copy the last second's records twice.
 ` + keepOffsetsHelp + "\n\n" + recordcmd.RangeHelp + "\n\n" + celHelp,
 	}
 	f := c.Flags()
-	r := replaying{scan: newScan(a, c, "copied", "range", "range to copy", "read_committed")}
+	r := replaying{scan: newScan(a, c, "copied", "range", "range to copy")}
 	f.StringVar(&r.toBrokers, "to-brokers", "", "brokers of the target cluster, as host:port,...")
 	f.StringVar(&r.toProfile, "to-profile", "", "profile of the target cluster")
 	f.StringVar(&r.grep, "grep", "", "copy only records with this text in key, value or headers")

@@ -28,7 +28,7 @@ func sample(a *app.App) *cobra.Command {
 		Long: "Show a random sample of records from all partitions and the whole range. The command is fast even\nfor large topics, because it reads only these records.\n\n" + recordcmd.RangeHelp + "\n\n" + recordcmd.FormHelp,
 	}
 	f := c.Flags()
-	s := newScan(a, c, "read", "offset", "range to choose from", "read_uncommitted")
+	s := newScan(a, c, "read", "offset", "range to choose from")
 	s.partial = true
 	n := f.IntP("num", "n", 10, "number of records")
 	seed := f.Uint64("seed", 0, "random seed; the same seed gives the same records while the topic does not change")

@@ -38,10 +38,10 @@ type scan struct {
 
 // newScan adds the flags for a range to a command. flag is the name of the flag for the range itself, and label is the
 // label of the progress line.
-func newScan(a *app.App, c *cobra.Command, label, flag, usage, isolation string) *scan {
+func newScan(a *app.App, c *cobra.Command, label, flag, usage string) *scan {
 	s := &scan{App: a, label: label, flag: flag}
 	c.Flags().StringVarP(&s.text, flag, map[string]string{"offset": "o"}[flag], "start:end", usage)
-	s.Selection.Flags(c, isolation)
+	s.Selection.Flags(c)
 	return s
 }
 
@@ -54,6 +54,7 @@ func (s *scan) begin(c *cobra.Command, topics []string) error {
 	if s.o.Committed, err = s.Committed(c); err != nil {
 		return err
 	}
+	s.o.NoSecrets = !s.ShowSecrets
 	if span.To == nil { // ignore records that arrive later
 		span.To = records.Whole().To
 	}

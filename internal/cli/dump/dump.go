@@ -19,6 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/protocol/confidential"
 	"github.com/klamm/klamm/internal/protocol/record"
 )
 
@@ -63,6 +64,8 @@ type recordRow struct {
 	Value     *string              `json:"value"`
 	ValueB64  string               `json:"value_base64,omitempty"`
 	Headers   []records.JSONHeader `json:"headers,omitempty"`
+
+	isSecret bool
 }
 
 // logDump returns klamm log dump.
@@ -73,6 +76,7 @@ func logDump(a *app.App) *cobra.Command {
 	}
 	form := app.OutputFlag(c)
 	only := c.Flags().Bool("batches", false, "show only batches, without their records")
+	showSecrets := c.Flags().Bool("show-secrets", false, "also show Connect's configuration, with its passwords")
 	limit := c.Flags().Int64P("num", "n", 0, "stop after this many batches of each file")
 	c.RunE = func(_ *cobra.Command, files []string) error {
 		w := bufio.NewWriterSize(a.Out, 64<<10)
@@ -85,6 +89,9 @@ func logDump(a *app.App) *cobra.Command {
 			emit = func(b batchRow) error { return b.print(w) }
 		case form.Streams():
 			emit = func(b batchRow) error { return app.PrintList(&buffered, form, batches([]batchRow{b})) }
+		}
+		if !*showSecrets {
+			emit = withoutSecrets(emit)
 		}
 		var fails []*failure.Error
 		codecs := record.NewCodecs(1)
@@ -114,6 +121,18 @@ func logDump(a *app.App) *cobra.Command {
 		return app.Partly(a, done, fails)
 	}
 	return c
+}
+
+// withoutSecrets returns emit for batches whose secret values are replaced. A dump is about damage, so it goes on.
+func withoutSecrets(emit func(batchRow) error) func(batchRow) error {
+	return func(b batchRow) error {
+		for i := range b.Records {
+			if r := &b.Records[i]; r.isSecret {
+				r.Value, r.ValueB64 = new("[hidden without --show-secrets]"), ""
+			}
+		}
+		return emit(b)
+	}
 }
 
 // batches returns the list of batches to print. CSV does not have their records.
@@ -225,7 +244,7 @@ func (row *batchRow) read(codecs *record.Codecs, b []byte, withRecords bool) {
 		return
 	}
 	err = batch.Each(codecs, record.OutputLimit(len(b)), func(r record.Record) error {
-		rec := recordRow{Offset: r.Offset, Timestamp: humanize.Time(r.Timestamp)}
+		rec := recordRow{Offset: r.Offset, Timestamp: humanize.Time(r.Timestamp), isSecret: confidential.Holds(r.Key, r.Value)}
 		if batch.IsControl() {
 			if t, err := record.ParseControl(r.Key); err == nil {
 				s := t.String()

@@ -147,7 +147,7 @@ type consuming struct {
 
 // flags adds the flags that consume and tail share.
 func (o *consuming) flags(c *cobra.Command) {
-	o.Flags(c, "read_uncommitted")
+	o.Flags(c)
 	o.decoding = NewDecoding(o.app, c)
 	c.Flags().BoolVar(&o.regex, "regex", false, "treat TOPIC as a regular expression, which also matches new topics")
 }
@@ -260,6 +260,7 @@ func (o *consuming) alone(ctx context.Context, c *cobra.Command, topics []string
 		}
 	}
 	opts := records.ReadOptions{Committed: committed, Limit: o.count, Idle: sink.Flush, Note: a.Say, Skips: &o.Skips}
+	opts.NoSecrets = !o.ShowSecrets
 	if o.span.To == nil {
 		opts.Grow = func(ctx context.Context) ([]records.Span, error) { return o.grown(ctx, cl, named, match) }
 	}
@@ -371,6 +372,14 @@ func (o *consuming) asMember(ctx context.Context, c *cobra.Command, topics []str
 	return err
 }
 
+// print prints a record that a group has received.
+func (o *consuming) print(sink *Sink, r *kgo.Record) error {
+	if err := records.RefuseSecrets(r); err != nil && !o.ShowSecrets {
+		return err
+	}
+	return sink.Print(r)
+}
+
 // memberSilence is how long a member of a group gets nothing before it asks whether tiered storage is to blame.
 const memberSilence = 5 * time.Second
 
@@ -393,7 +402,7 @@ func (o *consuming) poll(
 		for it := fetches.RecordIter(); fail == nil && !it.Done() && (o.count == 0 || sink.Records < o.count); {
 			r := it.Next()
 			if fail = seen.Follows(ctx, cl, r); fail == nil && !r.Attrs.IsControl() {
-				fail = sink.Print(r)
+				fail = o.print(sink, r)
 			}
 			if fail == nil {
 				printed = append(printed, r)

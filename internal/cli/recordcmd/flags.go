@@ -2,6 +2,7 @@ package recordcmd
 
 import (
 	"bufio"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -99,22 +100,30 @@ type Selection struct {
 	Partitions []int32
 	// Skips counts what --skip-unreadable skips.
 	records.Skips
+	// ShowSecrets is the value of --show-secrets.
+	ShowSecrets bool
 
 	isolation string
 }
 
-// Flags adds the flags to a command. isolation is the default of --isolation.
-func (s *Selection) Flags(c *cobra.Command, isolation string) {
+// Flags adds the flags to a command.
+func (s *Selection) Flags(c *cobra.Command) {
 	f := c.Flags()
 	f.Int32SliceVarP(&s.Partitions, "partitions", "p", nil, "only these partitions, such as 0,1")
 	f.Lookup("partitions").DefValue = ""
-	f.StringVar(&s.isolation, "isolation", isolation, "isolation level: read_uncommitted or read_committed")
+	f.StringVar(&s.isolation, "isolation", "read_committed", "isolation level: read_uncommitted or read_committed")
 	_ = c.RegisterFlagCompletionFunc("isolation", app.CompleteValues("read_uncommitted", "read_committed"))
 	f.BoolVar(&s.Allowed, "skip-unreadable", false, "skip records that cannot be read, and exit with code 7")
+	f.BoolVar(&s.ShowSecrets, "show-secrets", false, "also read Connect's configuration, with its passwords")
 }
 
-// Committed reports whether --isolation is read_committed.
+// Committed reports whether --isolation is read_committed. Without that flag, the client property can ask for the others.
 func (s *Selection) Committed(c *cobra.Command) (bool, error) {
+	properties, _ := c.Flags().GetStringArray("property") // none if the command has no root
+	if !c.Flags().Changed("isolation") && slices.Contains(properties, "isolation.level=read_uncommitted") {
+		return false, nil
+	}
+
 	switch strings.ReplaceAll(s.isolation, "-", "_") {
 	case "read_committed", "committed":
 		return true, nil

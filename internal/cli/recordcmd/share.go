@@ -65,7 +65,7 @@ func (o *consuming) asWorker(ctx context.Context, c *cobra.Command, topics []str
 func (o *consuming) printShared(member *sharemember.Member, fetched []*kgo.Record, sink *Sink) (err error) {
 	printed := map[*kgo.Record]sharemember.Verdict{}
 	for _, r := range fetched {
-		if err = sink.Print(r); err != nil {
+		if err = o.print(sink, r); err != nil {
 			break
 		}
 		printed[r] = sharemember.Accept

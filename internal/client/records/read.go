@@ -46,6 +46,9 @@ type ReadOptions struct {
 	Committed bool
 	// Control includes the records that end transactions.
 	Control bool
+	// NoSecrets ends the read with the failure of RefuseSecrets, whether Filter selects that record or not. Set it whenever
+	// a user gets the records, or chooses the filter.
+	NoSecrets bool
 	// Filter selects records. It is called by several goroutines. Nil selects all.
 	Filter func(*kgo.Record) bool
 	// Limit stops reading after this many selected records. 0 is no limit.
@@ -354,6 +357,11 @@ func (r *reader) take(ctx context.Context, got kgo.FetchTopicPartition) error {
 		s.Start = next
 		if rec.Attrs.IsControl() && !r.o.Control {
 			continue
+		}
+		if r.o.NoSecrets {
+			if err := RefuseSecrets(rec); err != nil {
+				return err
+			}
 		}
 		read++
 		bytes += int64(len(rec.Key) + len(rec.Value))

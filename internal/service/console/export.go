@@ -64,7 +64,7 @@ func exportRecords(q *request) (any, error) {
 
 	return attachment{s.topic + suffix, func(ctx context.Context, w io.Writer) error {
 		var notes []string
-		o := records.ReadOptions{Committed: true}
+		o := records.ReadOptions{Committed: true, NoSecrets: true}
 		o.Note = func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
 
 		err := s.export(ctx, q.client, o, form, w)

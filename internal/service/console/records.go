@@ -26,13 +26,14 @@ func recordRoutes() []route {
 }
 
 // searchRecords streams a page of records as events "page" and "progress", and then "done". With the parameter live,
-// "tail" events follow, "outcomes" when the transactions of their records end, and "notes".
+// "tail" events follow, "outcomes" when the transactions of their records end, and "notes". The parameter uncommitted
+// adds the records of open and aborted transactions.
 func searchRecords(q *request) (any, error) {
 	order, ok := map[string]records.Order{"": records.Newest, "oldest": records.Oldest, "offset": records.ByOffset}[q.query.Get("order")]
 	if !ok {
 		return nil, failure.Invalid("order: %q is not oldest or offset", q.query.Get("order"))
 	}
-	s, err := q.newSearch(false)
+	s, err := q.newSearch(q.query.Get("uncommitted") == "")
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +65,7 @@ func (q *request) readRecord() (*kgo.Record, error) {
 	var found *kgo.Record
 	if len(spans) == 1 && spans[0].Start <= offset && offset < spans[0].End {
 		spans[0].Start, spans[0].End = offset, offset+1
-		err = records.Read(q.ctx, q.client, spans, records.ReadOptions{PartitionBytes: 1}, func(r *kgo.Record) error {
+		err = records.Read(q.ctx, q.client, spans, records.ReadOptions{PartitionBytes: 1, NoSecrets: true}, func(r *kgo.Record) error {
 			found = r
 			size := budget.JSONBytes(r.Key) + budget.JSONBytes(r.Value) + records.Size(r)
 			return budget.FromContext(q.ctx).Charge("the record", size)

@@ -22,6 +22,7 @@ type search struct {
 	topic      string
 	partitions []int32
 	rng        records.Range
+	committed  bool
 	matcher    *records.Matcher // nil selects all
 	decoder    *recordDecoder
 	columns    []string // paths of fields in the values
@@ -36,7 +37,7 @@ const maxColumns = 20
 
 // newSearch checks the parameters, and finds the offsets to read. With committed, they end before the first open transaction.
 func (q *request) newSearch(committed bool) (s *search, err error) {
-	s = &search{topic: q.query.Get("topic"), columns: config.SplitList(q.query.Get("columns"))}
+	s = &search{topic: q.query.Get("topic"), committed: committed, columns: config.SplitList(q.query.Get("columns"))}
 	if len(s.columns) > maxColumns {
 		return nil, failure.Invalid("a search may show %d fields as columns", maxColumns)
 	}

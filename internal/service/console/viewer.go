@@ -50,7 +50,11 @@ type viewer struct {
 
 // show returns the previews of some records.
 func (v *viewer) show(ctx context.Context, found []*kgo.Record) []preview {
-	outcomes := records.Outcomes(ctx, v.client, v.topic, records.Transactional(found))
+	var outcomes map[records.Position]records.Outcome
+	if !v.committed {
+		outcomes = records.Outcomes(ctx, v.client, v.topic, records.Transactional(found))
+	}
+
 	return client.Map(found, func(r *kgo.Record) preview {
 		p := v.decoder.preview(r, rowBytes, v.columns...)
 		v.countUndecoded(r, p.fault)
@@ -100,8 +104,13 @@ func (v *viewer) sendPage(ctx context.Context, order records.Order) error {
 	var held int64 // the bytes of found
 	account := budget.FromContext(ctx)
 	o := records.BrowseOptions{Order: order}
+	o.Committed, o.NoSecrets = v.committed, true
 	o.Limit, o.Filter = recordsPerPage, v.filter()
-	o.Note = func(format string, args ...any) { state.Notes = append(state.Notes, fmt.Sprintf(format, args...)) }
+	o.Note = func(format string, args ...any) {
+		if note := fmt.Sprintf(format, args...); !slices.Contains(state.Notes, note) { // a page takes several reads
+			state.Notes = append(state.Notes, note)
+		}
+	}
 	o.Progress = func(n, _ int64) {
 		state.Searched += n
 		if time.Since(reported) >= updateInterval {
@@ -185,10 +194,11 @@ func (v *viewer) sendTail(ctx context.Context) error {
 		return span
 	})
 	added := func(ctx context.Context) ([]records.Span, error) {
-		spans, _, err := records.ResolveOnline(ctx, v.client, []string{v.topic}, v.partitions, records.Range{}, false)
+		spans, _, err := records.ResolveOnline(ctx, v.client, []string{v.topic}, v.partitions, records.Range{}, v.committed)
 		return spans, err
 	}
-	o := records.ReadOptions{Filter: v.filter(), Grow: v.offline.Grow(v.client, records.Last(0).From, false, added)}
+	o := records.ReadOptions{Committed: v.committed, NoSecrets: true, Filter: v.filter()}
+	o.Grow = v.offline.Grow(v.client, records.Last(0).From, v.committed, added)
 
 	t := tail{account: budget.FromContext(ctx)}
 	ended := make(chan error, 1)

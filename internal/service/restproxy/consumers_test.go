@@ -303,3 +303,16 @@ func TestAShareGroupDeliversARecordUntilItIsAcknowledged(t *testing.T) {
 
 	p.expect("POST /consumers/workers", `{"group.type":"share","auto.offset.reset":"earliest"}`, 422, "klamm share seek")
 }
+
+func TestAConsumerGetsNoPasswordOfAConnector(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.createTopic("settings", 1)
+	p := c.startProxy()
+	p.as(typeJSON).expect("POST /topics/settings?key=connector-shop", `{"properties":{"connector.class":"C","pin":"s3cret"}}`, 200)
+
+	instance := p.consumer("g", `{"format":"text","auto.offset.reset":"earliest"}`, "settings")
+	if got := p.refusal(instance); !strings.Contains(got, "can hold passwords") || strings.Contains(got, "s3cret") {
+		t.Errorf("got %s", got)
+	}
+}

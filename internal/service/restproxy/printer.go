@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/data/jsonscan"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/kafka/sharemember"
+	"github.com/klamm/klamm/internal/protocol/confidential"
 )
 
 // printer writes records as JSON on one line, in a format.
@@ -37,6 +38,11 @@ func (s *Service) newPrinter(config *client.Config, f format) (printer, error) {
 
 // append appends a record. If the record does not have the format, it returns b unchanged and a problem with codeWrongFormat.
 func (p printer) append(ctx context.Context, b []byte, r *kgo.Record) ([]byte, error) {
+	if confidential.Holds(r.Key, r.Value) {
+		return b, refuse(codeForbidden, "the record at offset %d in partition %d of %s is not shown, because %s; "+
+			"ask Connect's REST API instead", r.Offset, r.Partition, r.Topic, confidential.Reason)
+	}
+
 	decoded, err := p.decode(ctx, r)
 	if err != nil {
 		return b, err

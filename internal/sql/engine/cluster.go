@@ -263,7 +263,9 @@ func (r remote) read(ctx context.Context, spans []records.Span, o records.ReadOp
 
 	var stopped error
 	err := records.Read(ctx, r.client, spans, o, func(record *kgo.Record) error {
-		stopped = each(record)
+		if stopped = exec.RefuseSecrets(record); stopped == nil {
+			stopped = each(record)
+		}
 		return stopped
 	})
 	return readError(ctx, spans, stopped, err)
@@ -291,6 +293,12 @@ func (r remote) IsCompacted(ctx context.Context, span records.Span) (hasGap bool
 func (r remote) ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error {
 	var stopped error
 	err := records.ReadBatches(ctx, r.client, spans, func(batch []*kgo.Record) error {
+		for _, record := range batch {
+			if stopped = exec.RefuseSecrets(record); stopped != nil {
+				return stopped
+			}
+		}
+
 		stopped = each(batch)
 		return stopped
 	})

@@ -14,10 +14,12 @@ import (
 	"github.com/klamm/klamm/internal/data/timeformat"
 	"github.com/klamm/klamm/internal/kafka/frontier"
 	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/protocol/confidential"
 	"github.com/klamm/klamm/internal/sql/current"
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/settings"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
@@ -211,6 +213,10 @@ func (r *reader) decode(ctx context.Context, record *kgo.Record, k *Key, row typ
 		return false, err
 	}
 
+	if err := RefuseSecrets(record); err != nil {
+		return false, err
+	}
+
 	k.Start, k.End = 0, 0
 	r.mismatch = nil
 	if record.Key != nil {
@@ -262,6 +268,16 @@ func (r *reader) decode(ctx context.Context, record *kgo.Record, k *Key, row typ
 		err = r.checkExact(record, row)
 	}
 	return present, err
+}
+
+// RefuseSecrets returns an error if a record can hold the passwords of connectors, which no query may read.
+func RefuseSecrets(record *kgo.Record) error {
+	if !confidential.Holds(record.Key, record.Value) {
+		return nil
+	}
+
+	return sqlstate.InsufficientPrivilege.Errorf("SQL does not read offset %d of topic %s, because %s",
+		record.Offset, record.Topic, confidential.Reason)
 }
 
 // checkExact returns an error if the reader isExact, and the last value has given a row something that it does not mean.

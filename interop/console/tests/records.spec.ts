@@ -11,6 +11,8 @@ test('records show what they mean, and those of failed transactions stay behind'
     writeInTransaction(klamm, 'payments', 'teller', 'paid');
     await openTransaction(klamm, 'payments', 'payer', 'draft');
     await page.goto(`${klamm.url}/topics/payments`);
+    await expect(rows).toHaveText([/paid/]);
+    await page.getByLabel('Isolation').selectOption('Also uncommitted');
     await expect(rows.first()).toContainText(/not committed.*draft/);
     await expect(rows.last()).not.toContainText('committed');
     expect((await exported(page, 'JSON Lines')).name).toBe('payments.incomplete.jsonl');
@@ -28,7 +30,7 @@ test('records show what they mean, and those of failed transactions stay behind'
 
   await test.step('aborted records are marked, and neither exported nor replayed', async () => {
     await expect(async () => {
-      await page.goto(`${klamm.url}/topics/payments`);
+      await page.goto(`${klamm.url}/topics/payments?uncommitted=1`);
       await expect(rows.first()).toContainText(/aborted.*draft/, { timeout: 2000 });
     }).toPass();
     await rows.first().click();

@@ -25,9 +25,10 @@ interface Choice {
 }
 
 /** Retries or discards dead jobs, and returns their number. */
-async function settle(path: string, name: string, ids: string[]): Promise<number> {
+async function settle(path: string, name: string, id: string | undefined): Promise<number> {
+  const selection = id === undefined ? { all: true } : { ids: [id] };
   let found = 0;
-  await readEvents(apiURL(path), { name, ids }, new AbortController().signal, (_, data) => {
+  await readEvents(apiURL(path), { name, ...selection }, new AbortController().signal, (_, data) => {
     found = (data as { found: number }).found;
   });
   return found;
@@ -37,7 +38,7 @@ async function settle(path: string, name: string, ids: string[]): Promise<number
 export function RetryDialog({ name, id, onClose }: Choice): ReactNode {
   const ids = id === undefined ? [] : [id];
   const run = async (): Promise<string> =>
-    `Moved ${plural(await settle('/queue/retry', name, ids), 'dead job')} back to ${name}.`;
+    `Moved ${plural(await settle('/queue/retry', name, id), 'dead job')} back to ${name}.`;
 
   return (
     <ActionDialog title={`Retry ${id === undefined ? 'the dead jobs' : `job ${id}`} of ${name}`} submit="Retry" run={run}
@@ -49,11 +50,12 @@ export function RetryDialog({ name, id, onClose }: Choice): ReactNode {
 
 function DiscardDialog({ name, id, onClose }: Choice): ReactNode {
   const ids = id === undefined ? [] : [id];
-  const run = async (): Promise<string> => `Discarded ${plural(await settle('/queue/discard', name, ids), 'dead job')}.`;
+  const run = async (): Promise<string> => `Discarded ${plural(await settle('/queue/discard', name, id), 'dead job')}.`;
 
   return (
     <ActionDialog title={`Discard ${id === undefined ? 'the dead jobs' : `job ${id}`} of ${name}`} submit="Discard" run={run}
-      onClose={onClose} command={klamm('queue discard', [name, ...ids])} confirm={id === undefined ? name : undefined}
+      onClose={onClose} command={klamm('queue discard', [name, ...ids], { all: id === undefined })}
+      confirm={id === undefined ? name : undefined}
       loss={id === undefined ? 'All dead jobs are deleted for good.' : 'The job is deleted for good.'} />
   );
 }

@@ -50,6 +50,9 @@ export function SearchForm(props: { topic: Topic; search: Search; order: string;
         <select aria-label="Order" value={live ? '' : order} onChange={(event) => apply({ order: event.target.value, live: false })}>
           <Options choices={[['', 'Newest first'], ['oldest', 'Oldest first'], ['offset', 'By offset']]} />
         </select>
+        <select aria-label="Isolation" value={search.uncommitted} onChange={(event) => apply({ uncommitted: event.target.value })}>
+          <Options choices={[['', 'Committed'], ['1', 'Also uncommitted']]} />
+        </select>
         <button type="submit">Search</button>
         <button type="button" aria-pressed={live} onClick={() => apply({ live: !live, order: '' })}><Radio />Live</button>
       </form>

@@ -14,6 +14,8 @@ export type Search = Formats & {
   mode: string;
   partition: string;
   range: string;
+  /** Not empty to include the records of open and aborted transactions. */
+  uncommitted: string;
   /** The paths of fields, with commas between them. */
   columns: string;
 };
@@ -26,6 +28,7 @@ export function useSearch(topic: Topic): Search {
     mode: useParam('mode'),
     partition: useParam('partition'),
     range: useParam('range'),
+    uncommitted: useParam('uncommitted'),
     columns: useParam('columns'),
     key_format: useParam('key_format') || topic.format,
     value_format: useParam('value_format') || topic.format,
