@@ -28,6 +28,17 @@ func TestEachLineOfNDJSONIsARecord(t *testing.T) {
 	}
 }
 
+func TestPartlyRefusedLinesGetAnErrorStatusUnlikeAList(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.createTopic("logs", 1, "max.message.bytes=1000")
+	p := c.startProxy()
+
+	large := `"` + strings.Repeat("x", 2<<20) + `"`
+	p.as("application/x-ndjson").expect("POST /topics/logs", "1\n"+large, 413, `"offset":0`, "record 2 of 2")
+	p.as(typeJSONRecords).expect("POST /topics/logs", `{"records":[{"value":2},{"value":`+large+`}]}`, 200, `"offset":1`)
+}
+
 func FuzzLines(f *testing.F) {
 	mutate.Add(f, 30, []byte("{\"a\":\"\\n\"}\r\n\n[1]\n2"))
 

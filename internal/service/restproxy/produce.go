@@ -47,10 +47,18 @@ func produceV2(q *request) (any, error) {
 		}
 	}
 
-	response, err := q.produceEnvelope(q.Context(), e, f)
+	response, refused, err := q.produceEnvelope(q.Context(), e, f)
 	if err != nil {
 		return nil, err
 	}
+
+	// Confluent's clients look at each record's error. Whoever posts lines, as with curl --fail, looks at the status.
+	if refused != nil && slices.Contains(lineTypes, mediaType(q.Header.Get("Content-Type"))) {
+		summary := marshal(refused)
+		q.respondWith(refused.status(), typeV2, slices.Concat(summary[:len(summary)-1], []byte{','}, response[1:]))
+		return answered{}, nil
+	}
+
 	q.respond(typeV2, response)
 	return answered{}, nil
 }
@@ -173,7 +181,8 @@ func sendAllTo(batch []*kgo.Record, text string) error {
 }
 
 // produceEnvelope writes records to the topic of the request's path, and returns v2's response. It fails if none was written.
-func (q *request) produceEnvelope(ctx context.Context, e envelope, f format) ([]byte, error) {
+// If only some were, refused says why.
+func (q *request) produceEnvelope(ctx context.Context, e envelope, f format) (response []byte, refused *problem, err error) {
 	topic := q.PathValue("topic")
 	for _, r := range e.records {
 		r.Topic = topic
@@ -181,29 +190,41 @@ func (q *request) produceEnvelope(ctx context.Context, e envelope, f format) ([]
 
 	session, err := q.service.sessions.acquire(ctx, q.user)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer session.release()
 
 	var keyID, valueID int
 	if f.schemaType() != "" {
 		if keyID, valueID, err = q.encodeEnvelope(ctx, session, e, f.schemaType()); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	} else if e.key != (schemaChoice{}) || e.value != (schemaChoice{}) {
-		return nil, invalid("the request names a schema, but the format %s has none; use avro, protobuf or jsonschema", f)
+		return nil, nil, invalid("the request names a schema, but the format %s has none; use avro, protobuf or jsonschema", f)
 	}
 
 	outcomes := q.service.produce(ctx, session, e.records)
 	if !slices.ContainsFunc(outcomes, func(o outcome) bool { return o.err == nil }) {
-		return nil, produceProblem(outcomes[0].err, topic)
+		return nil, nil, produceProblem(outcomes[0].err, topic)
 	}
 
 	const outcomeBytes = 64
-	response := appendOffsets(make([]byte, 0, outcomeBytes*(len(outcomes)+1)), outcomes, topic)
+	response = appendOffsets(make([]byte, 0, outcomeBytes*(len(outcomes)+1)), outcomes, topic)
 	response = appendSchemaID(append(response, `,"key_schema_id":`...), keyID)
 	response = appendSchemaID(append(response, `,"value_schema_id":`...), valueID)
-	return append(response, '}'), nil
+	return append(response, '}'), partialProblem(outcomes, topic), nil
+}
+
+// partialProblem returns the problem of the first record that was not written, or nil.
+func partialProblem(outcomes []outcome, topic string) *problem {
+	first := slices.IndexFunc(outcomes, func(o outcome) bool { return o.err != nil })
+	if first < 0 {
+		return nil
+	}
+
+	p := produceProblem(outcomes[first].err, topic)
+	return refuse(p.Code, "only the records that have an offset were written, so send only the others again; record %d of %d: %s",
+		first+1, len(outcomes), p.Message)
 }
 
 func (q *request) encodeEnvelope(ctx context.Context, session *session, e envelope,

@@ -128,9 +128,14 @@ func (q *request) number(name string, fallback int64) (int64, error) {
 
 // respond writes a body of JSON.
 func (q *request) respond(mediaType string, body []byte) {
+	q.respondWith(http.StatusOK, mediaType, body)
+}
+
+func (q *request) respondWith(status int, mediaType string, body []byte) {
 	body = append(body, '\n')
 	q.w.Header().Set("Content-Type", mediaType)
 	q.w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	q.w.WriteHeader(status)
 	_, _ = q.w.Write(body) // a caller that needs to know flushes
 }
 

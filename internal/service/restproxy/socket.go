@@ -251,7 +251,7 @@ func (s *socket) produce(ctx context.Context, c *command) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	response, err := s.request.produceEnvelope(ctx, e, s.format)
+	response, _, err := s.request.produceEnvelope(ctx, e, s.format)
 	if err != nil {
 		return nil, err
 	}
