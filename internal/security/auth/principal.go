@@ -17,10 +17,16 @@ func ParsePrincipals(value string) (list []Principal, err error) {
 			continue
 		}
 		kind, name, ok := strings.Cut(text, ":")
+		kind, name = TrimName(kind), TrimName(name)
 		if !ok || kind == "" || name == "" {
 			return nil, fmt.Errorf("%q is not a principal; write User:NAME, and separate principals with semicolons", text)
 		}
 		list = append(list, Principal{Type: kind, Name: name})
+
+		// A mapping rule can give a name such spaces, so it counts in both forms.
+		if compact := compactSubject(name); compact != name && kind == "User" {
+			list = append(list, Principal{Type: kind, Name: compact})
+		}
 	}
 	return list, nil
 }
