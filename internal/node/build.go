@@ -53,6 +53,7 @@ func (n *instance) build(ctx context.Context) (err error) {
 
 	authorizer, observers := newAuthorizer(e.cfg)
 	observers = append(observers,
+		&net.credentials.deletions,
 		data.schemas, data.delays, data.replicas, data.groups, data.transactions, data.shares, data.delivery,
 		data.tiers, observer(data.observePoints), data.telemetry, data.teams,
 		&reconfigurer{keys: e.cfg.Keys, dynamic: data.dynamic, server: net.server, cleaner: data.cleaner, broker: n.broker, log: e.log},

@@ -21,6 +21,8 @@ type credentials struct {
 	attached atomic.Bool // feed and quorum are set
 	feed     *feed.Feed
 	quorum   *quorum.Quorum
+
+	deletions deletions
 }
 
 func (c *credentials) attach(f *feed.Feed, q *quorum.Quorum) {
@@ -39,6 +41,7 @@ func (c *credentials) Token(id string, now time.Time) (password string, who sasl
 	}
 	who.Principal.Type, who.Principal.Name, _ = strings.Cut(t.Owner, ":")
 	who.Expires = time.UnixMilli(t.ExpirationTimestamp)
+	who.IsRevoked = func() bool { return c.feed.Image().Token(id) == nil }
 	return base64.StdEncoding.EncodeToString(controller.TokenHMAC(c.tokenSecret, id)), who, true
 }
 
@@ -82,4 +85,13 @@ func (c *credentials) Credential(m scram.Mechanism, name string) (scram.Credenti
 		return scram.Credential{}, false
 	}
 	return scram.Credential{Salt: r.Salt, StoredKey: r.StoredKey, ServerKey: r.ServerKey, Iterations: int(r.Iterations)}, true
+}
+
+// WatchUser returns a function that reports whether the user who has a name now has been deleted.
+func (c *credentials) WatchUser(name string) (isDeleted func() bool) {
+	if !c.attached.Load() {
+		return func() bool { return true }
+	}
+
+	return c.deletions.watch(name, c.feed.Image)
 }

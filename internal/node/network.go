@@ -134,6 +134,7 @@ func (n *network) serverConfig(e environment) (server.Config, error) {
 		}
 		if o, ok := e.cfg.Logins[l.Name]; ok {
 			o.Credential, o.Token, o.Known, o.Secret, o.Kerberos.Seen = users.Credential, users.Token, users.Known, users.Secret, seen
+			o.WatchUser = users.WatchUser
 			if s.Login, err = sasl.New(o, e.loggers.Logger("server")); err != nil {
 				return c, fmt.Errorf("listener %s: %w", l.Name, err)
 			}

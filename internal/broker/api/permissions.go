@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"strings"
 
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/process/audit"
@@ -16,11 +17,14 @@ type permissions struct {
 	authorizer auth.Authorizer
 	nodes      auth.Nodes
 	audit      *slog.Logger
+	// reservesLogins says that there is no authorizer, but super.users is set.
+	reservesLogins bool
 }
 
 // permissions returns what handlers check permissions with.
 func (d *Deps) permissions() permissions {
-	p := permissions{d.Authorizer, d.Nodes, d.Audit}
+	p := permissions{authorizer: d.Authorizer, nodes: d.Nodes, audit: d.Audit}
+	p.reservesLogins = strings.TrimSpace(d.Static["super.users"]) != "" && !d.Authorizer.Enabled()
 	if p.audit == nil {
 		p.audit = slog.New(slog.DiscardHandler)
 	}
@@ -39,6 +43,17 @@ func (p permissions) allowed(c *rpc.Call, op auth.Operation, resource auth.Resou
 		p.refused(c.Conn, c.Header.Key, op, resource, name)
 	}
 	return ok
+}
+
+// managesLogins reports whether the caller may set the passwords of others, and create or read their tokens, as far as that does
+// not depend on ACLs. Each of these would let any user become a super user, and so a node. A client of a listener on which nodes
+// do not authenticate counts as a node already.
+func (p permissions) managesLogins(c *rpc.Call) bool {
+	if !p.reservesLogins || c.Conn.Subject().IsAmong(p.nodes.Super) {
+		return true
+	}
+
+	return !c.Conn.Principal.Authenticated() && p.nodes.Include(c.Conn.Listener, c.Conn.Principal)
 }
 
 // refused notes that somebody was not allowed to do op to a resource.

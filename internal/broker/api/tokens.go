@@ -48,6 +48,26 @@ func (api *tokenAPIs) mayExtend(c *rpc.Call) error {
 	return nil
 }
 
+// mayCreateFor reports whether the caller may create tokens for another user.
+func (api *tokenAPIs) mayCreateFor(c *rpc.Call, owner auth.Principal) bool {
+	if !api.managesLogins(c) {
+		api.refused(c.Conn, c.Header.Key, auth.CreateTokens, auth.UserResource, owner.String())
+		return false
+	}
+
+	return api.allowed(c, auth.CreateTokens, auth.UserResource, owner.String())
+}
+
+// mayDescribe reports whether the caller may read a token of others, with its secret.
+func (api *tokenAPIs) mayDescribe(c *rpc.Call, t *wire.DelegationTokenRecord) bool {
+	if !api.managesLogins(c) {
+		return false
+	}
+
+	return api.sees(c, auth.Describe, auth.DelegationToken, t.TokenId) ||
+		api.sees(c, auth.DescribeTokens, auth.UserResource, t.Owner)
+}
+
 // createDelegationToken creates a token for the caller, or for another user if the caller may do that (KIP-373).
 func (api *tokenAPIs) createDelegationToken(ctx context.Context, c *rpc.Call, q *wire.CreateDelegationTokenRequest, _ *rpc.Reply) wire.Message {
 	err, who := api.mayExtend(c), c.Conn.Principal
@@ -56,7 +76,7 @@ func (api *tokenAPIs) createDelegationToken(ctx context.Context, c *rpc.Call, q 
 		if q.OwnerPrincipalType != nil {
 			who.Type = *q.OwnerPrincipalType
 		}
-		if err == nil && who != c.Conn.Principal && !api.allowed(c, auth.CreateTokens, auth.UserResource, who.String()) {
+		if err == nil && who != c.Conn.Principal && !api.mayCreateFor(c, who) {
 			err = code.DelegationTokenAuthorizationFailed
 		}
 	}
@@ -87,7 +107,14 @@ func (api *tokenAPIs) expireDelegationToken(ctx context.Context, c *rpc.Call, q 
 func (api *tokenAPIs) ask(ctx context.Context, c *rpc.Call, q wire.Message, err error, failed func(code int16) wire.Message) wire.Message {
 	if err == nil {
 		var response wire.Message
-		if response, err = api.controller.ask(ctx, c, q); err == nil {
+		response, err = api.controller.ask(ctx, c, q)
+
+		// The controller may have deleted the caller just before it made the token, which then outlasts the deletion. This broker
+		// has applied both by now, and keeps the secret to itself.
+		if err == nil && c.Conn.Login.IsRevoked() {
+			err = code.DelegationTokenRequestNotAllowed
+		}
+		if err == nil {
 			return response
 		}
 	}
@@ -117,8 +144,7 @@ func (api *tokenAPIs) describeDelegationToken(c *rpc.Call, q *wire.DescribeDeleg
 	me := c.Conn.Principal.String()
 	for t := range api.feed.Image().Tokens() {
 		concerns := func(who string) bool { return who == t.Owner || who == t.Requester || slices.Contains(t.Renewers, who) }
-		if q.Owners != nil && !slices.ContainsFunc(owners, concerns) ||
-			!concerns(me) && !api.sees(c, auth.Describe, auth.DelegationToken, t.TokenId) && !api.sees(c, auth.DescribeTokens, auth.UserResource, t.Owner) {
+		if q.Owners != nil && !slices.ContainsFunc(owners, concerns) || !concerns(me) && !api.mayDescribe(c, t) {
 			continue
 		}
 		d := wire.DescribeDelegationTokenResponseDescribedDelegationToken{IssueTimestamp: t.IssueTimestamp, ExpiryTimestamp: t.ExpirationTimestamp, MaxTimestamp: t.MaxTimestamp,

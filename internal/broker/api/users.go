@@ -25,7 +25,11 @@ func (api *userAPIs) alterUserScramCredentials(ctx context.Context, c *rpc.Call,
 	}
 	var response wire.Message
 	err := error(code.ClusterAuthorizationFailed)
-	if api.allowed(c, auth.Alter, auth.Cluster, auth.ClusterName) {
+	if !api.managesLogins(c) {
+		api.refused(c.Conn, c.Header.Key, auth.Alter, auth.Cluster, auth.ClusterName)
+		err = code.Errorf(code.ClusterAuthorizationFailed,
+			"Without an authorizer, only super.users may change users, and %s is not among them.", c.Conn.Principal)
+	} else if api.allowed(c, auth.Alter, auth.Cluster, auth.ClusterName) {
 		response, err = api.controller.ask(ctx, c, q)
 	}
 	if err == nil {

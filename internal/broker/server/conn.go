@@ -607,6 +607,9 @@ func (c *conn) unsupported(h wire.Header, name string) error {
 // handle answers work.calls, all of one API.
 func (c *conn) handle(api *servedAPI) error {
 	c.wakeOthers()
+	if c.Login.IsRevoked() {
+		return c.s.revocation()
+	}
 	if c.ended(api) {
 		return &closing{reason: "the client did not authenticate again in time (connections.max.reauth.ms)", quiet: true, count: c.s.metrics.refused.login}
 	}

@@ -229,3 +229,8 @@ func (c *conn) ended(api *servedAPI) bool {
 	return c.Login != nil && c.Login.Ended(c.Clock.At(c.now)) &&
 		api.Key != saslHandshake && api.Key != saslAuthenticate && !c.Node.Load()
 }
+
+// revocation is why the connection of a deleted user or token ends.
+func (s *Server) revocation() *closing {
+	return &closing{reason: "its user or delegation token was deleted", quiet: true, count: s.metrics.refused.login}
+}

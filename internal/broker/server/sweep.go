@@ -36,18 +36,20 @@ func (s *Server) sweepUntilStopped() {
 	}
 }
 
-// sweep closes connections that are idle for too long or keep memory that others need, and makes idle ones
-// give up their stacks.
+// sweep closes connections that are idle for too long, keep memory that others need or have lost their user, and makes idle
+// ones give up their stacks.
 func (s *Server) sweep(now time.Time) {
 	clock := int64(now.Sub(s.began))
 	short := s.budget.short()
 	s.mu.Lock()
-	var expired, stalled, rest []*conn
+	var revoked, expired, stalled, rest []*conn
 	for c := range s.conns {
 		c.Did.Mark(now, c.since)
 		silent := c.silence(clock)
 		state := c.state.Load()
 		switch {
+		case c.Login.IsRevoked(): // its next request would end it too, but a parked fetch can wait for minutes
+			revoked = append(revoked, c)
 		case s.cfg.ConnectionsMaxIdle > 0 && silent > s.cfg.ConnectionsMaxIdle:
 			if c.sending.Load() || state != stateBusy {
 				expired = append(expired, c)
@@ -60,6 +62,10 @@ func (s *Server) sweep(now time.Time) {
 		}
 	}
 	s.mu.Unlock()
+	for _, c := range revoked {
+		c.cause.CompareAndSwap(nil, s.revocation())
+		c.nc.Close()
+	}
 	for _, c := range expired {
 		if needed := c.Needed.Load(); needed != nil && !c.sending.Load() && (*needed)() {
 			continue

@@ -153,3 +153,21 @@ func expiredTokens(img *metadata.Image, now time.Time) (recs []metadata.Record, 
 	}
 	return recs, next
 }
+
+// endTokensOf returns the records that remove the tokens which deleted users own or have asked for. The users also stop being
+// renewers, because a renewer may read a token's secret, and a later user of that name must not.
+func endTokensOf(img *metadata.Image, deleted map[string]bool) (recs []metadata.Record) {
+	isDeleted := func(principal string) bool { return deleted[principal] }
+
+	for t := range img.Tokens() {
+		switch {
+		case isDeleted(t.Owner) || isDeleted(t.Requester):
+			recs = append(recs, &wire.RemoveDelegationTokenRecord{TokenId: t.TokenId})
+		case slices.ContainsFunc(t.Renewers, isDeleted):
+			changed := *t
+			changed.Renewers = slices.DeleteFunc(slices.Clone(t.Renewers), isDeleted)
+			recs = append(recs, &changed)
+		}
+	}
+	return recs
+}

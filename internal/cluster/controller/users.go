@@ -64,8 +64,19 @@ func alterUserScramCredentials(req *wire.AlterUserScramCredentialsRequest) Decis
 				return CredentialRecord(u.Name, m, m.Credential(u.SaltedPassword, u.Salt, int(u.Iterations))), nil
 			})
 		}
-		return recs, resp, nil
+		return append(recs, endTokensOf(img, deletedUsers(img, recs))...), resp, nil
 	}
+}
+
+// deletedUsers returns the principals who lose their last password by some records, which name each user only once.
+func deletedUsers(img *metadata.Image, recs []metadata.Record) map[string]bool {
+	deleted := map[string]bool{}
+	for _, rec := range recs {
+		if removal, ok := rec.(*wire.RemoveUserScramCredentialRecord); ok && img.Passwords(removal.Name) == 1 {
+			deleted["User:"+removal.Name] = true
+		}
+	}
+	return deleted
 }
 
 // CredentialRecord returns the record of a user's credential.

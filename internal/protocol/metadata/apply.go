@@ -198,6 +198,9 @@ func (b *builder) apply(rec Record) error {
 	case *wire.RemoveUserScramCredentialRecord:
 		removeItem(&n.scrams, b.edit, scramKey{r.Name, r.Mechanism})
 		b.delta.SCRAM = true
+		if n.Passwords(r.Name) == 0 {
+			b.delta.DeletedUsers = append(b.delta.DeletedUsers, r.Name)
+		}
 	case *wire.DelegationTokenRecord:
 		c := CloneRecord(r).(*wire.DelegationTokenRecord)
 		putItem(&n.tokens, b.edit, c.TokenId, tokenItem{c})

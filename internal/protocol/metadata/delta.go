@@ -32,6 +32,10 @@ type Delta struct {
 	Kept        bool // the deleted topics that can be restored
 	Backup      bool // the state of restore points
 
+	// DeletedUsers have lost their last password, even if later records of the delta have given them a new one. Only records
+	// tell that from a change of password, so it is empty if Compared is set.
+	DeletedUsers []string
+
 	// Compared says that the delta is the difference between two images, and not made of records. What is
 	// missing in the second one may have been deleted, or lost with the metadata.
 	Compared bool

@@ -12,6 +12,18 @@ func (i *Image) SCRAMCredential(user string, mechanism int8) *wire.UserScramCred
 	return s.UserScramCredentialRecord
 }
 
+// Passwords returns for how many mechanisms a user has a password. A user exists as long as there is one.
+func (i *Image) Passwords(user string) (count int) {
+	const sha256, sha512 = 1, 2 // the mechanisms' numbers in Kafka's protocol
+
+	for _, mechanism := range [...]int8{sha256, sha512} {
+		if i.SCRAMCredential(user, mechanism) != nil {
+			count++
+		}
+	}
+	return count
+}
+
 // Token returns the delegation token of that id, or nil (KIP-48).
 func (i *Image) Token(id string) *wire.DelegationTokenRecord {
 	t, _ := getItem(&i.tokens, id)

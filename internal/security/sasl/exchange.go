@@ -47,6 +47,17 @@ func (e *Exchange) Person() string {
 	return e.latest.Load().Person
 }
 
+// IsRevoked reports whether the user or the token of the latest login has been deleted. It is safe for concurrent use, and e may
+// be nil.
+func (e *Exchange) IsRevoked() bool {
+	if e == nil {
+		return false
+	}
+
+	who := e.latest.Load()
+	return who != nil && who.IsRevoked != nil && who.IsRevoked()
+}
+
 // Identity returns who has logged in, or nil.
 func (e *Exchange) Identity() *Identity { return e.who }
 

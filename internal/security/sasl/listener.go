@@ -27,6 +27,8 @@ type Options struct {
 	// Credential returns what is known of a user's password for SCRAM; ok is false if there is no such user. Nil means that there
 	// is none. It must not wait.
 	Credential func(family scram.Mechanism, name string) (c scram.Credential, ok bool)
+	// WatchUser returns Identity.IsRevoked for the user who has a name now. It may be nil, and must not wait.
+	WatchUser func(name string) (isRevoked func() bool)
 	// Token returns the password of a delegation token and who logs in with it; ok is false if it is not valid now. Nil means that
 	// there are none. It must not wait.
 	Token func(id string, now time.Time) (password string, who Identity, ok bool)
@@ -194,8 +196,14 @@ func (l *Listener) token(s scram.Mechanism, id string, now time.Time) (scram.Cre
 // lookup returns the credential of a user.
 func (l *Listener) lookup(s scram.Mechanism, name string) (scram.Credential, *Identity) {
 	if l.o.Credential != nil {
+		// The watch begins first. Otherwise a user who is deleted and created again between the two calls would log in with
+		// the old password, and be watched as the new user.
+		who := user(name)
+		if l.o.WatchUser != nil {
+			who.IsRevoked = l.o.WatchUser(name)
+		}
 		if c, ok := l.o.Credential(s, name); ok {
-			return c, user(name)
+			return c, who
 		}
 	}
 	if name == l.o.Own.User && s.String() == l.o.Own.Mechanism {

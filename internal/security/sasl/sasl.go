@@ -25,6 +25,9 @@ type Identity struct {
 	Expires time.Time
 	// Token says that the client has logged in with a delegation token.
 	Token bool
+	// IsRevoked reports whether the user or the delegation token has been deleted since the login. It is nil for credentials
+	// that the cluster does not store. It does not wait, and is safe for concurrent use.
+	IsRevoked func() bool
 }
 
 // mechanism is the server's side of one exchange.

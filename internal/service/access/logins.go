@@ -29,7 +29,7 @@ import (
 
 const (
 	// CacheTime is how long a login and its rights are used before a broker is asked again.
-	CacheTime = 30 * time.Second
+	CacheTime = 20 * time.Second
 
 	// OperatorHeader is a header in a service's responses to those who have logged in. It names the topic on which
 	// the service's operators have the right AlterConfigs.
