@@ -177,10 +177,15 @@ func Loopback(addr string) bool {
 // Unreachable returns the failure for an admin listener that does not answer.
 func (at Listener) Unreachable(err error) *failure.Error {
 	if r := (*refused)(nil); errors.As(err, &r) && (r.status == http.StatusUnauthorized || r.status == http.StatusForbidden) {
-		return &failure.Error{
+		f := &failure.Error{
 			Code: failure.CodeAuth, What: "the admin listener at " + at.Addr + " refuses this client", Why: r.why,
 			Try: "a profile, or -X sasl.mechanism, sasl.username and sasl.password, of a user who may see its pages",
 		}
+		if r.status == http.StatusUnauthorized && strings.HasPrefix(r.url, "http:") {
+			f.Try += "; if the brokers use TLS, credentials are only sent with TLS, so begin " +
+				Key + " with SASL_SSL:// or SSL://"
+		}
+		return f
 	}
 	f := failure.Wrap(err, "the admin listener at %s does not answer", at.Addr)
 	f.Code, f.Class = failure.CodeUnreachable, f.Code // a timeout stays one

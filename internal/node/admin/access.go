@@ -49,10 +49,14 @@ func (a *Admin) secure() (certificates *auth.TLS, guard *httpserver.Guard, err e
 		o.Certificates, o.RequireCertificate = certificates, get("ssl.client.auth") == "required"
 	}
 	if cfg.AdminRestricted {
-		o.OpenPaths = append(o.OpenPaths, "/livez", "/readyz", "/metrics", "/metrics/detail")
+		o.OpenPaths = append(o.OpenPaths, probesAndMetrics()...)
 		o.Closed = "this page needs a login, because other machines can reach the admin listener; " +
 			"write admin.listener=SASL_SSL://" + cfg.AdminListener + ", or start the node with --insecure-listen"
-	} else if l.SASL() {
+	} else if l.SASL() || cfg.AdminFollowsCluster {
+		if cfg.AdminFollowsCluster {
+			o.OpenPaths = append(o.OpenPaths, probesAndMetrics()...)
+			o.AdmitsAnonymous = cfg.AdminAdmitsAnonymous
+		}
 		for _, login := range a.o.Logins {
 			o.Logins = append(o.Logins, login)
 		}
@@ -72,6 +76,8 @@ func (a *Admin) secure() (certificates *auth.TLS, guard *httpserver.Guard, err e
 	}
 	return certificates, httpserver.NewGuard(o), nil
 }
+
+func probesAndMetrics() []string { return []string{"/livez", "/readyz", "/metrics", "/metrics/detail"} }
 
 // access authorizes requests by the ACLs of the cluster. Until the node has those, it only admits super users.
 type access struct {

@@ -183,7 +183,10 @@ func (a *Admin) listen() error {
 		return fmt.Errorf("%w on %s: %w; choose another address in admin.listener, or leave it empty for none",
 			ErrListener, cfg.AdminListener, err)
 	}
-	a.server, a.readiness.guard = s, guard
+	a.server = s
+	if !cfg.AdminFollowsCluster { // otherwise probes need no login, even for their reasons
+		a.readiness.guard = guard
+	}
 	if guard != nil {
 		a.certificate = certificate
 	}

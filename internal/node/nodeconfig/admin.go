@@ -53,4 +53,23 @@ func (r *reader) admin(cfg *Config) {
 		r.warn("%s=%s accepts other machines without logging in, so it serves only metrics and probes; for its other pages, %s",
 			key, value, fmt.Sprintf(remedy, cfg.AdminListener, port))
 	}
+
+	hasOwnLogin := Listener{Protocol: cfg.AdminProtocol}.SASL() || cfg.AdminProtocol == secure && certificate
+	if !cfg.AdminRestricted && !hasOwnLogin {
+		r.followCluster(cfg)
+	}
+}
+
+// followCluster makes the admin listener ask for a login, unless anybody may do everything on one of the node's other listeners.
+func (r *reader) followCluster(cfg *Config) {
+	listeners := cfg.Listeners
+	if cfg.Broker {
+		listeners = slices.DeleteFunc(slices.Clone(listeners), func(l Listener) bool { return !cfg.ForClients(l) })
+	}
+	if !slices.ContainsFunc(listeners, r.authenticates) {
+		return
+	}
+
+	cfg.AdminAdmitsAnonymous = slices.ContainsFunc(listeners, func(l Listener) bool { return !r.authenticates(l) })
+	cfg.AdminFollowsCluster = !cfg.AdminAdmitsAnonymous || r.value(keyAuthorizer) != ""
 }

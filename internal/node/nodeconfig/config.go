@@ -76,6 +76,11 @@ type Config struct {
 	AdminProtocol string
 	// AdminRestricted limits the admin listener to metrics and probes, because other machines reach it without a login.
 	AdminRestricted bool
+	// AdminFollowsCluster says that the admin listener has no authentication of its own, although the cluster has. Its pages
+	// other than metrics and probes then need the login of one of the cluster's users.
+	AdminFollowsCluster bool
+	// AdminAdmitsAnonymous says that one of the other listeners has no authentication, so the ACLs of User:ANONYMOUS count too.
+	AdminAdmitsAnonymous bool
 	// AdminOptional makes the node start without its admin listener, with a warning, if the address is in use. That is so if the
 	// address is the default one, because another node on the machine may have it.
 	AdminOptional bool

@@ -23,7 +23,8 @@ func isSecurityKey(key string) bool {
 	}, func(part string) bool { return strings.Contains(key, part) })
 }
 
-// ignoredSecurityKeys warns of each security key that is set but does not do what its author expects.
+// ignoredSecurityKeys warns of each security key that is set but does not do what its author expects. It refuses one that leaves
+// a listener without its login.
 func (r *reader) ignoredSecurityKeys(cfg *Config) {
 	listeners := slices.Clone(cfg.Listeners)
 	if cfg.ControllerLink != nil && !cfg.Controller {
@@ -49,7 +50,11 @@ func (r *reader) ignoredSecurityKeys(cfg *Config) {
 		default:
 			why = r.whyNotForAll(listeners, p.key)
 		}
-		if why != "" {
+		if why != "" && r.leavesOpen(cfg, p.key, k.Name) {
+			r.errs = append(r.errs, fmt.Errorf("%s%s has no effect, so clients would not have to log in; "+
+				"give their listener the protocol SASL_SSL in listeners or listener.security.protocol.map, or remove the key",
+				r.place(p), p.key))
+		} else if why != "" {
 			r.warn("%s%s is ignored: %s", r.place(p), p.key, why)
 		}
 		if why == "" && k.Name == sasl.KeyJAAS {

@@ -79,6 +79,7 @@ func Read(s Source) (Config, error) {
 	r.directories(&cfg)
 	r.store(&cfg)
 	r.authorizer(&cfg)
+	r.misplacedAuthorizer()
 	r.ignoredSecurityKeys(&cfg)
 	if len(r.errs) > 0 {
 		for _, stray := range r.strays {
@@ -406,8 +407,8 @@ func (r *reader) authorizer(cfg *Config) {
 		r.warn("%s=true: everyone may use each topic, group and transactional id that has no ACL, and the cluster as long as it has none", acl.KeyOpen)
 	}
 	for _, l := range cfg.Listeners {
-		switch known := l.SASL() || l.Protocol == secure && r.listenerValue(l.Name, "ssl.client.auth") == "required"; {
-		case known || l.local() || !cfg.ForClients(l):
+		switch {
+		case r.authenticates(l) || l.local() || !cfg.ForClients(l):
 		case slices.Contains(cfg.SuperUsers, auth.Anonymous):
 			r.warn("clients of listener %s do not log in, and User:ANONYMOUS is in super.users, so anyone who can connect may do anything; use SASL_SSL for the listener", l.Name)
 		default:

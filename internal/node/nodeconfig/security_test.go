@@ -75,7 +75,6 @@ func TestNoSecurityKeyIsIgnoredSilently(t *testing.T) {
 		"KAFKA_LISTENER_NAME_SASL_SSL_PLAIN_SASL_JAAS_CONFIG=secret": "write __ for an underscore",
 		"KAFKA_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH=required":      "write __ for an underscore",
 		"KAFKA_SSL_CLIENT_AUTH=required":                             "no listener uses TLS",
-		"KAFKA_SASL_ENABLED_MECHANISMS=PLAIN":                        "no listener uses SASL",
 	} {
 		cfg, err := readLines(plaintext, []string{variable})
 		if got := strings.Join(cfg.Warnings, "\n"); err != nil || !strings.Contains(got, want) || strings.Contains(got, "secret") {

@@ -65,6 +65,11 @@ func (r *reader) listenerValue(listener, key string) string {
 	return r.value(key)
 }
 
+// authenticates reports whether all clients of a listener have to say who they are.
+func (r *reader) authenticates(l Listener) bool {
+	return l.SASL() || l.Protocol == secure && r.listenerValue(l.Name, "ssl.client.auth") == "required"
+}
+
 // trust sets the principals that are nodes, and refuses listeners on which the nodes of a cluster could not trust each other.
 func (r *reader) trust(cfg *Config) {
 	var err error

@@ -49,6 +49,8 @@ type GuardOptions struct {
 	Certificates Certificates
 	// RequireCertificate demands a client certificate in addition to a login.
 	RequireCertificate bool
+	// AdmitsAnonymous lets a request without credentials pass if the Authorizer allows it to auth.Anonymous.
+	AdmitsAnonymous bool
 	// OpenPaths are the pages that need no authentication.
 	OpenPaths []string
 	// Closed, if not empty, is the reason with which all other pages are refused. Nobody can authenticate then.
@@ -89,6 +91,9 @@ func (g *Guard) admit(w http.ResponseWriter, r *http.Request) bool {
 	if g.o.Closed != "" {
 		http.Error(w, g.o.Closed, http.StatusForbidden)
 		return false
+	}
+	if g.o.AdmitsAnonymous && g.o.Authorizer.Allowed(r, auth.Subject{Principal: auth.Anonymous}) {
+		return true
 	}
 	who, err := g.authenticate(r)
 	switch {
