@@ -2,8 +2,10 @@ package restproxy
 
 import (
 	"encoding/base64"
+	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -129,5 +131,25 @@ func TestAnUnusedProxyHoldsNothing(t *testing.T) {
 	p.expect("GET /healthy", "", 200)
 	if used := p.env.Memory.Used(); used != 0 {
 		t.Errorf("it holds %d bytes", used)
+	}
+}
+
+func TestANewUserDoesNotInheritTheConsumersOfANamesake(t *testing.T) {
+	t.Parallel()
+	all := newInstances(time.Hour, slog.New(slog.DiscardHandler))
+	defer all.close()
+
+	old, namesake := user{owner: "user ann", credentials: "old"}, user{owner: "user ann", credentials: "new"}
+	settings := consumerSettings{group: "g", name: "i"}
+	if err := all.create(old, settings, printer{}, nil); err != nil {
+		t.Fatal(err)
+	}
+
+	if i, err := all.useAs(t.Context(), instanceKey{owner: old.owner, group: "g", name: "i"}, namesake); err == nil {
+		all.done(i)
+		t.Error("the new user has the old one's instance")
+	}
+	if err := all.create(namesake, settings, printer{}, nil); err != nil {
+		t.Errorf("the new user cannot create it again: %v", err)
 	}
 }

@@ -32,7 +32,7 @@ type partitionRef struct {
 func withInstance(use func(context.Context, *request, *instance) (any, error)) handler {
 	return func(q *request) (any, error) {
 		key := instanceKey{owner: q.user.owner, group: q.PathValue("group"), name: q.PathValue("instance")}
-		i, err := q.service.instances.use(q.Context(), key)
+		i, err := q.service.instances.useAs(q.Context(), key, q.user)
 		if err != nil {
 			return nil, err
 		}
@@ -59,7 +59,7 @@ func createInstance(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := q.service.instances.create(q.user.owner, settings, printer, q.service.env.Memory); err != nil {
+	if err := q.service.instances.create(q.user, settings, printer, q.service.env.Memory); err != nil {
 		return nil, err
 	}
 

@@ -26,7 +26,10 @@ type instances struct {
 
 // instance is a consumer that outlives requests. Only the holder of its turn may use it.
 type instance struct {
-	key      instanceKey
+	key instanceKey
+	// credentials are those of the user who has created it, with which its clients log in.
+	credentials string
+
 	settings consumerSettings
 	printer  printer
 	account  *budget.Account
@@ -51,10 +54,11 @@ func newInstances(timeout time.Duration, logger *slog.Logger) *instances {
 }
 
 // create adds an instance without a subscription.
-func (all *instances) create(owner string, s consumerSettings, p printer, memory *budget.Pool) error {
+func (all *instances) create(u user, s consumerSettings, p printer, memory *budget.Pool) error {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 
+	owner := u.owner
 	key := instanceKey{owner: owner, group: s.group, name: s.name}
 	if all.byKey[key] != nil {
 		return refuse(codeInstanceExists, "group %s has an instance %s already; delete it, or choose another name", s.group,
@@ -71,6 +75,7 @@ func (all *instances) create(owner string, s consumerSettings, p printer, memory
 	}
 
 	i := &instance{key: key, settings: s, printer: p, account: account, turn: make(chan struct{}, 1), lastUsed: time.Now()}
+	i.credentials = u.credentials
 	i.turn <- struct{}{}
 	i.expiry = time.AfterFunc(all.timeout, func() { all.expire(i) })
 	<-i.turn
@@ -97,7 +102,24 @@ func (all *instances) use(ctx context.Context, key instanceKey) (*instance, erro
 		<-i.turn
 	}
 
-	return nil, refuse(codeInstanceNotFound,
+	return nil, errNoInstance(key)
+}
+
+// useAs is use for a request. An instance ends with the password that it was created with: the name may belong to a new user
+// by now, who must not get the records that the instance has fetched for the old one.
+func (all *instances) useAs(ctx context.Context, key instanceKey, u user) (*instance, error) {
+	i, err := all.use(ctx, key)
+	if err != nil || i.credentials == u.credentials {
+		return i, err
+	}
+
+	all.delete(i)
+	all.done(i)
+	return nil, errNoInstance(key)
+}
+
+func errNoInstance(key instanceKey) error {
+	return refuse(codeInstanceNotFound,
 		"group %.255s has no instance %.255s here; it was deleted, has expired, or lives on "+
 			"another server; create it again, and use its base_uri", key.group, key.name)
 }
