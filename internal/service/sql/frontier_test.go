@@ -435,14 +435,14 @@ func TestFrontiersNeedRightsOnlyForTheServices(t *testing.T) {
 			s := newShop(c, "alice:alice-secret@", `producer.override.sasl.jaas.config=org.apache.kafka.common.security.plain.`+
 				`PlainLoginModule required username="bob" password="bob-secret";`)
 			s.poll("secret:captured a1=1 | a2=1") // the task may not even describe that topic
-			s.ask("CREATE TABLE a (id int PRIMARY KEY, v int) WITH (kafka_topic='a', format='DEBEZIUM')")
+			s.ask("CREATE TABLE captured (id int PRIMARY KEY, v int) WITH (kafka_topic='a', format='DEBEZIUM')")
 
 			rows, description := "[[1]]", "frontier of connector shop"
 			if !hasRight {
 				rows, description = "[[2]]", "no frontier"
 			}
-			s.eventually("the query gives "+rows, func() bool { return s.ask("SELECT sum(v) FROM a") == rows })
-			s.want(s.ask("DESCRIBE a"), description)
+			s.eventually("the query gives "+rows, func() bool { return s.ask("SELECT sum(v) FROM captured") == rows })
+			s.want(s.ask("DESCRIBE captured"), description)
 		})
 	}
 }

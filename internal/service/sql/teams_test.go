@@ -53,11 +53,12 @@ func TestATeamsQueryRunsOnAServerWithoutRightsForTeams(t *testing.T) {
 	c.client["sasl.password"] = "bob-secret"
 	alice := c.start().as("alice")
 
-	alice.run(createPay+createCounts+"INSERT INTO pay VALUES ('b', 7);", "lacks Describe on the cluster")
-	alice.want(alice.changes("SELECT n FROM counts WHERE amount = 7", 1), "[1]")
+	alice.run(createPay)
+	alice.want(alice.do("/ksql", script(createCounts)), "!200 ", "the server cannot read the ACLs")
 
 	grant(kadm.NewACLs().Clusters().ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribe))
-	alice.run("CREATE STREAM copied WITH (kafka_topic='alice.counts2') AS SELECT * FROM pay;", "lacks the rights on the groups")
+	alice.run(createCounts+"INSERT INTO pay VALUES ('b', 7);", "lacks the rights on the groups")
+	alice.want(alice.changes("SELECT n FROM counts WHERE amount = 7", 1), "[1]")
 }
 
 func TestAQueryWhoseStateDoesNotFitNamesTheLimit(t *testing.T) {

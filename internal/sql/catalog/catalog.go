@@ -27,6 +27,8 @@ type Catalog struct {
 	Views   map[string]*View
 	Types   map[string]types.Type
 	Queries map[string]*Query
+	// TypeOwners has the principal that created each type, if that is known.
+	TypeOwners map[string]string
 	// Statuses has the outcome of the last statement with each command id, such as stream/`ORDERS`/create.
 	Statuses map[string]Status
 	// Settings are from ALTER SYSTEM.
@@ -84,6 +86,7 @@ func New() *Catalog {
 	return &Catalog{
 		Sources: map[string]*plan.Source{}, Types: map[string]types.Type{}, Queries: map[string]*Query{}, Statuses: map[string]Status{},
 		Settings: settings.Settings{}, Unreadable: map[string]error{}, Views: map[string]*View{},
+		TypeOwners: map[string]string{},
 	}
 }
 
@@ -93,6 +96,7 @@ func (c *Catalog) Clone() *Catalog {
 		Sources:    maps.Clone(c.Sources),
 		Views:      maps.Clone(c.Views),
 		Types:      maps.Clone(c.Types),
+		TypeOwners: maps.Clone(c.TypeOwners),
 		Queries:    maps.Clone(c.Queries),
 		Statuses:   maps.Clone(c.Statuses),
 		Settings:   maps.Clone(c.Settings),
@@ -133,11 +137,20 @@ const (
 type envelope[T any] struct {
 	Version int `json:"version"`
 	Entry   T   `json:"entry"`
+	// Owner is for a type, whose entry has no room for it. Servers that do not know it lose nothing else by ignoring it.
+	Owner string `json:"owner,omitempty"`
 }
 
 // Put returns the record that sets an entry.
-func Put(kind Kind, name string, entry any) statelog.Record {
-	value, err := json.Marshal(envelope[any]{versionOf(entry), entry})
+func Put(kind Kind, name string, entry any) statelog.Record { return put(kind, name, entry, "") }
+
+// PutType returns the record that sets a type. owner is the principal that creates it, or empty.
+func PutType(name string, t types.Type, owner string) statelog.Record {
+	return put(TypeRecord, name, t, owner)
+}
+
+func put(kind Kind, name string, entry any, owner string) statelog.Record {
+	value, err := json.Marshal(envelope[any]{Version: versionOf(entry), Entry: entry, Owner: owner})
 	if err != nil {
 		panic(fmt.Sprintf("catalog: encode %s %s: %v", kind, name, err))
 	}
@@ -191,6 +204,7 @@ func (c *Catalog) Apply(key, value []byte) (err error) {
 		err = apply(c.Views, name, value, func(v *View) bool { return v != nil && v.Name == name && v.Kind.IsView() })
 	case TypeRecord:
 		err = apply(c.Types, name, value, func(t types.Type) bool { return t.Kind != "" })
+		c.applyTypeOwner(name, value)
 	case QueryRecord:
 		err = apply(c.Queries, name, value, func(q *Query) bool { return q != nil && q.Plan != nil && q.Plan.Root != nil && q.Plan.Sink != nil })
 	case StatusRecord:
@@ -211,6 +225,15 @@ func (c *Catalog) Apply(key, value []byte) (err error) {
 		c.Unreadable[string(key)] = err
 	}
 	return err
+}
+
+func (c *Catalog) applyTypeOwner(name string, value []byte) {
+	delete(c.TypeOwners, name)
+
+	var e envelope[json.RawMessage]
+	if json.Unmarshal(value, &e) == nil && e.Owner != "" {
+		c.TypeOwners[name] = e.Owner
+	}
 }
 
 func apply[T any](entries map[string]T, name string, value []byte, valid func(T) bool) error {

@@ -46,6 +46,10 @@ type Cluster interface {
 	Topics(ctx context.Context) ([]string, error)
 	// Topic describes a topic, or returns ErrNoTopic.
 	Topic(ctx context.Context, name string) (Topic, error)
+	// MayWrite reports whether the user may write a topic, which need not exist.
+	MayWrite(ctx context.Context, topic string) (bool, error)
+	// MayWriteAnyTopic reports whether the user may write at least one topic.
+	MayWriteAnyTopic(ctx context.Context) (bool, error)
 	// ForListing returns a context in which Topic asks for the user's rights first. The user has not named the topics of a
 	// listing, so the audit log must not show them as attempts.
 	ForListing(ctx context.Context) context.Context
@@ -120,6 +124,23 @@ func (r remote) Topics(ctx context.Context) ([]string, error) {
 	names := client.Map(resp.Topics, func(t kmsg.MetadataResponseTopic) string { return client.Deref(t.Topic) })
 	slices.Sort(names)
 	return names, nil
+}
+
+// MayWrite implements Cluster.
+func (r remote) MayWrite(ctx context.Context, topic string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.client.Timeout)
+	defer cancel()
+
+	lacks, err := acls.Lacks(ctx, r.client, auth.Right{Operation: auth.Write, Resource: auth.Topic, Name: topic})
+	return err == nil && !lacks, err
+}
+
+// MayWriteAnyTopic implements Cluster.
+func (r remote) MayWriteAnyTopic(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.client.Timeout)
+	defer cancel()
+
+	return acls.MayWriteAnyTopic(ctx, r.client)
 }
 
 // ForListing implements Cluster.

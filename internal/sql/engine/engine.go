@@ -340,6 +340,8 @@ type execution struct {
 	deviation error
 	// user is nil until identify has asked.
 	user *auth.Identity
+	// isWriter is set once the user is known to have the right to write some topic.
+	isWriter bool
 }
 
 func (x *execution) execute(statement syntax.Statement) (Result, error) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/statelog"
+	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/format"
@@ -70,13 +71,15 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 	}
 	q.Creates = true
 	if replaced != nil {
+		// The state stays where it is. If a team can read it there, the team's rights must keep deciding what gets into it.
+		if prefix := x.teamPrefixOf(replaced); q.Owner == "" || prefix != "" && prefix != x.teamPrefixOf(q) {
+			q.Owner, q.OwnerGroups = replaced.Owner, replaced.OwnerGroups
+		}
+
 		q.ID = replaced.ID
 		q.Application = replaced.Application
 		q.Start = replaced.Start
 		q.Paused = replaced.Paused
-		if q.Owner == "" {
-			q.Owner, q.OwnerGroups = replaced.Owner, replaced.OwnerGroups
-		}
 	}
 	if err := x.checkQueryLimit(q.ID, p); err != nil {
 		return nil, err
@@ -207,12 +210,30 @@ func (x *execution) applicationOf(q *catalog.Query) string {
 	return fmt.Sprintf("%s%s.%d", ApplicationPrefix(x.ServiceID), safeName(q.ID), q.Revision)
 }
 
-// assignToTeam makes a team's query run with its rights, and keep its state under its prefix, where brokers count it.
-// If the operator has not given the server the rights for that, the query runs like any other user's, with a warning.
-func (x *execution) assignToTeam(q *catalog.Query) error {
-	user, err := x.member()
-	if len(user.Teams) == 0 {
+// assignOwner makes a new query run with the rights of the user, for as long as the user has them.
+func (x *execution) assignOwner(q *catalog.Query) error {
+	user, err := x.identify()
+	if err != nil {
 		return err
+	}
+
+	q.Owner, q.OwnerGroups = user.Principal, user.Groups
+	if x.CheckOwner != nil && q.Owner != "" {
+		if err := x.authorizeWrite(q.Plan.Sink.Topic); err != nil {
+			return err
+		}
+		if err := x.CheckOwner(x.ctx, q); err != nil {
+			return err
+		}
+	}
+	return x.assignToTeam(q, user)
+}
+
+// assignToTeam makes a team's query keep its state under the team's prefix, where brokers count it. If the operator has not
+// given the server the rights for that, the query keeps it where any other user's does, with a warning.
+func (x *execution) assignToTeam(q *catalog.Query, user auth.Identity) error {
+	if len(user.Teams) == 0 {
+		return nil
 	}
 
 	application := teamPrefix(user, q.Plan.Sink.Topic) + q.Application
@@ -222,18 +243,14 @@ func (x *execution) assignToTeam(q *catalog.Query) error {
 			return err
 		}
 		if missing != "" {
-			x.warn("the query runs with the server's rights, and its state does not count for the team, because the " +
-				"server's user lacks " + missing + "; ask an operator for that, and create the query again")
+			x.warn("the query's state does not count for the team, because the server's user lacks " + missing +
+				"; ask an operator for that, and create the query again")
 			return nil
 		}
 	}
 
-	q.Owner, q.OwnerGroups = user.Principal, user.Groups
 	q.Application = application
-	if x.CheckOwner == nil {
-		return nil
-	}
-	return x.CheckOwner(x.ctx, q)
+	return nil
 }
 
 // newQuery checks that a plan gives a topology, and fixes where it starts, so that it misses nothing while a server picks it up.
@@ -246,7 +263,7 @@ func (x *execution) newQuery(id string, p *plan.Plan) (*catalog.Query, error) {
 	q := &catalog.Query{ID: id, Statement: x.sql, Plan: p, Revision: revision, Start: map[string][]int64{}}
 	q.Application = x.applicationOf(q)
 	q.Views = x.expanded
-	if err := x.assignToTeam(q); err != nil {
+	if err := x.assignOwner(q); err != nil {
 		return nil, err
 	}
 
@@ -323,7 +340,7 @@ func (x *execution) alterSystem(s *syntax.Set) (Result, error) {
 	if warning != "" {
 		return unchanged("%s", warning)
 	}
-	if _, err := x.authorize(catalog.Topic(x.ServiceID), kmsg.ACLOperationWrite); err != nil && !errors.Is(err, ErrNoTopic) {
+	if err := x.authorizeWrite(catalog.Topic(x.ServiceID)); err != nil {
 		return nil, err
 	}
 	name := settings.Canonical(s.Name.Spelling)

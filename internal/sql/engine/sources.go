@@ -31,9 +31,13 @@ func (x *execution) commit(entity, name, action string, status catalog.Status, r
 	return &Status{CommandID: id, Sequence: x.catalog.Head.Sequence, Message: status.Message, QueryID: status.QueryID, Warnings: x.planner.Warnings}, nil
 }
 
-// checkChangeable returns an error if no change could be committed.
+// checkChangeable returns an error if the user could commit no change.
 func (x *execution) checkChangeable() error {
-	return cmp.Or(x.catalog.CheckReadable(), x.Store.Mirror())
+	if err := cmp.Or(x.catalog.CheckReadable(), x.Store.Mirror()); err != nil {
+		return err
+	}
+
+	return x.authorizeCatalog()
 }
 
 // unchanged is the result of IF EXISTS or IF NOT EXISTS when there is nothing to do.
@@ -42,13 +46,13 @@ func unchanged(format string, args ...any) (Result, error) {
 	return &Status{Message: "Nothing has changed: " + message + ".", Warnings: []string{message}}, nil
 }
 
-// authorizeChange checks that the user may alter, replace or drop a source, which needs Write on its topic. If the topic has been
-// deleted, any user may do that.
+// authorizeChange checks that the user may alter, replace or drop a source, which needs Write on its topic, even if
+// that has been deleted.
 func (x *execution) authorizeChange(s *plan.Source) error {
 	if _, err := x.authorize(s.Topic, kmsg.ACLOperationWrite); !errors.Is(err, ErrNoTopic) {
 		return err
 	}
-	return nil
+	return x.authorizeWrite(s.Topic)
 }
 
 func (x *execution) createSource(s *syntax.CreateSource) (Result, error) {
@@ -141,6 +145,10 @@ func (x *execution) feedsView(s *plan.Source) bool {
 // prepareTopic creates the topic of a source if it is missing, and registers its schemas. A new topic is like another unless the
 // statement says otherwise.
 func (x *execution) prepareTopic(s *plan.Source, spec plan.TopicSpec, like Topic) error {
+	// This may be the first topic that the user writes, and Apache Kafka tells about a missing one only by its name.
+	if x.Identify != nil && !x.isWriter {
+		_ = x.authorizeWrite(s.Topic)
+	}
 	if err := x.checkChangeable(); err != nil {
 		return err
 	}
@@ -241,8 +249,13 @@ func (x *execution) createType(s *syntax.CreateType) (Result, error) {
 		return nil, err
 	}
 
+	user, err := x.identify()
+	if err != nil && !errors.Is(err, ErrUnknownUser) {
+		return nil, err
+	}
+
 	status := catalog.Status{Message: fmt.Sprintf("Type %s created as %s.", syntax.Spell(name), syntax.Shorten(s.Type.String()))}
-	return x.commit("type", name, "create", status, catalog.Put(catalog.TypeRecord, name, s.Type))
+	return x.commit("type", name, "create", status, catalog.PutType(name, s.Type, user.Principal))
 }
 
 func (x *execution) dropType(s *syntax.DropType) (Result, error) {
@@ -254,5 +267,9 @@ func (x *execution) dropType(s *syntax.DropType) (Result, error) {
 		return nil, s.Name.Pos.Failf(sqlstate.UndefinedObject,
 			"the type %s does not exist; SHOW TYPES lists them", syntax.Spell(name))
 	}
+	if err := x.authorizeOwned("type "+syntax.Spell(name), x.catalog.TypeOwners[name]); err != nil {
+		return nil, err
+	}
+
 	return x.commit("type", name, "drop", catalog.Status{Message: "Type " + syntax.Spell(name) + " dropped."}, catalog.Delete(catalog.TypeRecord, name))
 }

@@ -12,12 +12,13 @@ import (
 )
 
 // teamSeparator joins a team and a name in the catalog. If a team chooses a name that something hidden from it has
-// already, it gets pay::ORDERS, and ORDERS means that in its statements. Others can use the full name in backticks.
+// already, or one that authorizeName refuses, it gets pay::ORDERS, and ORDERS means that in its statements. Others can
+// use the full name in backticks.
 const teamSeparator = "::"
 
 // ErrUnknownUser is what Session.Identify returns if the brokers cannot say who the user is.
-var ErrUnknownUser = errors.New("a view belongs to its creator, and these brokers do not tell whose a token is; " +
-	"log in with a name and a password")
+var ErrUnknownUser = errors.New("views and persistent queries run with their creator's rights, " +
+	"and these brokers do not tell whose a token is; log in with a name and a password")
 
 // member returns who the user is if that is a member of a team, and otherwise zero.
 func (x *execution) member() (auth.Identity, error) {
@@ -86,7 +87,7 @@ func hasTeamName[T any](entries map[string]T) bool {
 	return false
 }
 
-// localizeNew is localize for a name that a statement gives to something.
+// localizeNew is localize for a name that a statement gives to something. It refuses one that the user may not take.
 func (x *execution) localizeNew(name *syntax.Name) error {
 	if err := x.localize(name); err != nil || x.Identify == nil {
 		return err
@@ -94,8 +95,15 @@ func (x *execution) localizeNew(name *syntax.Name) error {
 
 	owner, _, isFull := strings.Cut(name.Value, teamSeparator)
 	exists := x.catalog.KindOf(name.Value) != ""
-	if isFull == exists { // a free name, or a full one that is known
+	if isFull && exists {
 		return nil
+	}
+
+	var refusal error
+	if !isFull && !exists {
+		if refusal = x.authorizeName(name.Value); !errors.Is(refusal, ErrForbidden) {
+			return refusal
+		}
 	}
 
 	user, err := x.member()
@@ -104,10 +112,11 @@ func (x *execution) localizeNew(name *syntax.Name) error {
 		return err
 	case isFull && !slices.Contains(user.Teams, owner): // it would change what that team's statements mean
 		return name.Pos.Errorf("names with %s belong to teams; choose another name", teamSeparator)
-	case !isFull && len(user.Teams) > 0 && x.isHiddenName(name.Value):
+	case !isFull && len(user.Teams) > 0 && (refusal != nil || x.isHiddenName(name.Value)):
 		name.Value = user.Teams[0] + teamSeparator + name.Value
+		return nil
 	}
-	return nil
+	return refusal
 }
 
 func (x *execution) isHiddenName(name string) bool {

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -115,21 +114,9 @@ func (x *execution) checkViewReplacement(old, v *catalog.View, pos syntax.Pos) e
 	return nil
 }
 
-// authorizeViewChange checks that the user may replace, rename or drop a plain view. It has no topic whose ACLs could
-// decide, so it belongs to its creator, and to those who could overwrite its record anyway.
+// authorizeViewChange checks that the user may replace, rename or drop a plain view.
 func (x *execution) authorizeViewChange(v *catalog.View) error {
-	if user, err := x.identify(); err != nil || user.Principal == v.Owner {
-		return err
-	}
-
-	commands := catalog.Topic(x.ServiceID)
-	_, err := x.authorize(commands, kmsg.ACLOperationWrite)
-	if errors.Is(err, ErrForbidden) {
-		return fmt.Errorf("you may not change %s: %w; ask its creator, or a user who may write topic %s",
-			v.Noun(), ErrForbidden, commands)
-	}
-
-	return err
+	return x.authorizeOwned(v.Noun(), v.Owner)
 }
 
 // createMaterialized creates the topic of a materialized view, and stores the view with its source and its query.

@@ -67,6 +67,12 @@ func (c *Cluster) Topic(_ context.Context, name string) (engine.Topic, error) {
 	return engine.Topic{ID: t.id, Partitions: t.partitions, Replicas: 1, Allowed: []kmsg.ACLOperation{kmsg.ACLOperationAll}}, nil
 }
 
+// MayWrite implements engine.Cluster. It has no ACLs.
+func (*Cluster) MayWrite(context.Context, string) (bool, error) { return true, nil }
+
+// MayWriteAnyTopic implements engine.Cluster.
+func (*Cluster) MayWriteAnyTopic(context.Context) (bool, error) { return true, nil }
+
 // TopicConfig implements engine.Cluster. It has no defaults.
 func (c *Cluster) TopicConfig(_ context.Context, name, key string) (value string, isOwn bool) {
 	c.mu.Lock()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -85,8 +84,8 @@ func (r *rights) require(q *catalog.Query, op auth.Operation, topic string) erro
 		return nil
 	}
 
-	return fmt.Errorf("the query runs with the rights of %s, who may not %s topic %s: %w; grant that right in an ACL",
-		q.Owner, strings.ToLower(op.String()), topic, engine.ErrForbidden)
+	return fmt.Errorf("the query runs with the rights of %s, who may not %s topic %s: %w; grant that right in an ACL, "+
+		"or replace the query as a user who has it", q.Owner, op, topic, engine.ErrForbidden)
 }
 
 // sharedRights lets all queries use one reading of the ACLs. It is safe for concurrent use.
@@ -118,12 +117,8 @@ func (s *Supervisor) CheckOwner(ctx context.Context, q *catalog.Query) error {
 }
 
 // missingRight is engine.Options.MissingRight. Only a broker's refusal counts, so that no outage lets a query escape its
-// team's rights and limits.
+// team's limits.
 func (s *Supervisor) missingRight(ctx context.Context, application string) (string, error) {
-	if errors.Is(s.readRights(ctx).err, kerr.ClusterAuthorizationFailed) {
-		return "Describe on the cluster", nil
-	}
-
 	ctx, cancel := context.WithTimeout(ctx, s.o.Client.Timeout)
 	defer cancel()
 
