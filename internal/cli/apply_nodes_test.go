@@ -120,10 +120,15 @@ func TestApplyRevokesOnlyTheRightsOfThoseInTheFiles(t *testing.T) {
   - {principal: "*", operations: [describe], resources: ["topic:news"]}
   - {principal: eve, operations: [read], resources: ["topic:audits"]}`, "")
 
-	c.apply(0, kept, "", "nothing to change", "--revoke: .*payments")
-	c.apply(0, "topics: {}", "--revoke", "the files have no section acls")
-	c.apply(app.ExitRefused, kept, "--revoke", "DELETES a right")
-	c.apply(0, kept, "--revoke -y", "made 1 change", "stay unless they are pruned: .*salaries")
+	c.apply(0, kept, "--revoke=false", "nothing to change", "stay unless they are pruned: .*payments")
+	c.apply(0, "topics: {}", "", "nothing to change")
+	c.apply(app.ExitUnhealthy, kept, "--check", "needs 1 change")
+	c.apply(app.ExitRefused, kept, "", "DELETES a right")
+
+	// An export of a part has all rights of those whom it names.
+	c.expect(0, c.run("cluster export --only acls --prefix orders"), "apply -f - --check", "nothing to change")
+
+	c.apply(0, kept, "-y", "made 1 change", "stay unless they are pruned: .*salaries")
 
 	if left := c.run("acl list", "orders", "salaries", "news", "audits"); strings.Contains(left, "payments") {
 		t.Errorf("the right has stayed:\n%s", left)

@@ -188,7 +188,7 @@ func TestApplyFindsAndMendsWhatDiffers(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", after, before)
 	}
 
-	c.apply(0, "acls: {principal: ann, operations: all, resources: cluster}", "")
+	c.apply(0, "acls: {principal: ann, operations: all, resources: cluster}", "--revoke=false")
 	c.as("ann", "s3cret-2").apply(0, "acls:", "--prune --prefix ann", "not pruned.*User:ann may")
 	c.setSecret("ann/password", "s3cret-3")
 	c.as("ann", "s3cret-2").expect(0, "version: 1\nusers: {ann: }", "apply -f - --secrets "+c.secrets, "made 1 change")
@@ -226,7 +226,7 @@ func TestPruningSparesWhatBelongsToSomethingElse(t *testing.T) {
 		}
 	}
 
-	c.apply(0, "acls:\nquotas:", prune+" -y", "made 6 changes")
+	c.apply(0, "acls:\nquotas:", prune+" -y", "made 4 changes")
 	c.as("shop", "s3cret").apply(0, "topics: {shop.own: }", "--prune --prefix shop.", "made 1 change")
 	c.run("cluster export", "produce: 20MB", "queues:\n  emails:")
 	c.apply(0, "teams:", prune+" --confirm shop", "made 1 change")
@@ -244,7 +244,7 @@ func TestAnExportSaysWhatItsUserMayNotSee(t *testing.T) {
 
 	c.apply(0, `acls:
   - {principal: ann, operations: [describe, describe-configs], resources: [cluster, "topic:*"]}
-  - {principal: ann, operations: describe, resources: "topic:00*", deny: true}`, "", "not in the files, and stay")
+  - {principal: ann, operations: describe, resources: "topic:00*", deny: true}`, "--revoke=false", "not in the files, and stay")
 	ann.expect(app.ExitPartly, "", "cluster export --only topics", `may not describe topic:00\*`)
 	ann.apply(app.ExitUnhealthy, "topics: {new: }", "--check")
 	ann.apply(1, "acls: {principal: ann, operations: all, resources: cluster}", "", "needs the right alter")

@@ -66,7 +66,8 @@ before the first change. A change that can delete records needs confirmation. An
 	flags.BoolVar(&r.options.CompareOnly, "check", false, "change nothing, and exit with 6 if the cluster differs")
 	flags.BoolVar(&r.prune, "prune", false, "delete what begins with --prefix and is not in the files")
 	flags.StringArrayVar((*[]string)(&r.options.Prune), "prefix", nil, "beginning of the names to prune (repeatable)")
-	flags.BoolVar(&r.options.Revoke, "revoke", false, "revoke the other rights of the users and groups in the files")
+	flags.BoolVar(&r.options.Revoke, "revoke", true,
+		"revoke the other rights of the users and groups in the files; --revoke=false keeps them")
 	flags.StringVar(&r.secretsDir, "secrets", "", "directory with secrets in files called NAME/KEY")
 	flags.BoolVar(&r.options.RewriteSecrets, "rewrite-secrets", false, "set the passwords that cannot be compared")
 
@@ -195,7 +196,7 @@ func (r *run) confirm(changes []*converge.Change) error {
 		return nil
 	}
 
-	refusal.What = "nothing was changed, because data of " + humanize.List(names) + " would be deleted"
+	refusal.What = "nothing was changed, because data or rights of " + humanize.List(names) + " would be deleted"
 	return refusal
 }
 

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -258,7 +259,7 @@ func (r *run) addACLs(wanted []resourceACLs) error {
 			continue
 		}
 		r.printf("Adding ACLs for resource `%s`: \n %s\n\n", w, w.text())
-		if err := acls.Create(r.ctx, r.cl, w.entries); err != nil {
+		if err := cmp.Or(acls.CreateEach(r.ctx, r.cl, w.entries)...); err != nil {
 			return saysf("%s", caused(err))
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // Noun returns klamm token.
@@ -144,9 +145,15 @@ func create(a *app.App) *cobra.Command {
 			q.MaxLifetimeMillis = d.Milliseconds()
 		}
 		if user := "User"; *owner != "" {
+			if err := auth.CheckUser(*owner); err != nil {
+				return app.Usage(c, "--owner: %v", err)
+			}
 			q.OwnerPrincipalType, q.OwnerPrincipalName = &user, owner
 		}
 		for _, name := range *renewers {
+			if err := auth.CheckUser(name); err != nil {
+				return app.Usage(c, "--renewer: %v", err)
+			}
 			q.Renewers = append(q.Renewers, kmsg.CreateDelegationTokenRequestRenewer{PrincipalType: "User", PrincipalName: name})
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
@@ -199,7 +206,8 @@ func renew(a *app.App) *cobra.Command {
 // remove returns klamm token delete.
 func remove(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "delete TOKEN", Short: "End a token, so that nobody can authenticate with it", Args: app.Exactly("TOKEN"), ValidArgsFunction: app.CompleteOnce(complete(a)),
+		Use: "delete TOKEN", Short: "End a token, and close the connections that use it",
+		Args: app.Exactly("TOKEN"), ValidArgsFunction: app.CompleteOnce(complete(a)),
 		Example: "  klamm token delete 4L6g3nShT-eMCtK--X86sw      # asks for confirmation\n  klamm token delete 4L6g3nShT-eMCtK--X86sw -y\n  klamm token delete 4L6g3nShT-eMCtK--X86sw --dry-run",
 	}
 	harm := app.HarmFlags(c)

@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/users"
 	"github.com/klamm/klamm/internal/security/scram"
 )
@@ -169,44 +170,65 @@ func passwd(a *app.App) *cobra.Command {
 // remove returns klamm user delete.
 func remove(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "delete USER...", Short: "Delete users, who can then no longer authenticate", Args: app.AtLeast("USER"), ValidArgsFunction: complete(a),
-		Long:    "Delete users, who can then no longer authenticate. Connections that are open stay open.",
+		Use: "delete USER...", Short: "Delete users with their ACLs", Args: app.AtLeast("USER"), ValidArgsFunction: complete(a),
+		Long: "Delete users with their ACLs. Klamm's brokers also close their connections and end their delegation\n" +
+			"tokens. Persistent queries and views that run with their rights stop.",
 		Example: "  klamm user delete alice                   # asks for confirmation\n  klamm user delete alice bob -y\n  klamm user delete alice --dry-run",
 	}
 	harm := app.HarmFlags(c)
+	keepACLs := c.Flags().Bool("keep-acls", false, "keep the ACLs, for a user who now logs in another way")
 	_ = c.RegisterFlagCompletionFunc("confirm", complete(a))
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
 		rows, err := users.List(ctx, cl)
 		if err != nil {
 			return err
 		}
+
 		var fails []*failure.Error
-		var doomed []string
+		var doomed []users.Deletion
 		for _, name := range args {
-			if _, f := rows.Find(name); f != nil {
-				fails = append(fails, f)
+			u, missing := rows.Find(name)
+			if missing != nil {
+				fails = append(fails, missing)
 				continue
 			}
-			doomed = append(doomed, name)
-			a.Say("%s delete user %s", harm.Will(), name)
+
+			d := users.Deletion{User: u}
+			if !*keepACLs {
+				if d, err = users.PlanDeletion(ctx, cl, u); err != nil {
+					fails = append(fails, failure.From(err))
+					continue
+				}
+			}
+			doomed = append(doomed, d)
+			a.Say("%s delete %s", harm.Will(), describe(d))
 		}
 		if *harm.DryRun || len(doomed) == 0 {
 			return app.Partly(a, len(doomed), fails)
 		}
-		if f := harm.AskAll(a, doomed, "delete this user"); f != nil {
+		if f := harm.AskAll(a, client.Map(doomed, func(d users.Deletion) string { return d.Name }), "delete this user"); f != nil {
 			return f
 		}
+
 		done := 0
-		for _, name := range doomed {
-			u, _ := rows.Find(name)
-			if err := users.Delete(ctx, cl, u); err != nil {
+		for _, d := range doomed {
+			if err := d.Delete(ctx, cl); err != nil {
 				fails = append(fails, failure.From(err))
 				continue
 			}
 			done++
-			a.Say("deleted user %s", name)
+			a.Say("deleted %s", describe(d))
 		}
 		return app.Partly(a, done, fails)
 	})
 	return c
+}
+
+// describe says what a deletion includes.
+func describe(d users.Deletion) string {
+	if len(d.ACLs) == 0 {
+		return "user " + d.Name
+	}
+
+	return "user " + d.Name + " and " + humanize.Count(len(d.ACLs), "ACL")
 }

@@ -55,12 +55,16 @@ func Find(ctx context.Context, cl *client.Client, f Filter) (found []acl.Entry, 
 	return found, nil
 }
 
-// Create creates entries. Those that exist already are no error.
+// Create creates entries, unless Check refuses one. Those that exist already are no error.
 func Create(ctx context.Context, cl *client.Client, entries []acl.Entry) error {
+	if err := Check(entries...); err != nil {
+		return failure.Invalid("%v", err)
+	}
+
 	return cmp.Or(CreateEach(ctx, cl, entries)...)
 }
 
-// CreateEach is like Create, and returns nil or an error for each entry.
+// CreateEach creates entries as they are, and returns nil or an error for each.
 func CreateEach(ctx context.Context, cl *client.Client, entries []acl.Entry) []error {
 	q := kmsg.NewPtrCreateACLsRequest()
 	for _, e := range entries {

@@ -58,6 +58,7 @@ func (l *loader) team(n node) {
 
 func (l *loader) user(n node) {
 	n.allow("password", "mechanisms", "iterations")
+	n.check(auth.CheckUser(n.key))
 
 	u := users.User{Name: n.key}
 	u.Iterations = int32(n.get("iterations").number(scram.LeastIterations, scram.MostIterations))
@@ -90,14 +91,20 @@ func (l *loader) rule(n node) {
 		if n.get("deny").isTrue() {
 			e.PermissionType = acl.Deny
 		}
-		l.addACLs(e, n.get("host"), operations)
+		l.addACLs(e, n, operations)
 	}
 }
 
-// addACLs adds an entry for each operation. Brokers store entries that can never apply, so exports and Strimzi's files
-// have some, and they are only worth a warning.
-func (l *loader) addACLs(e acl.Entry, host node, operations []node) {
+// addACLs adds an entry for each operation of a rule. Brokers store entries that can never apply, so exports and Strimzi's
+// files have some. Those that acls.Check accepts are only worth a warning.
+func (l *loader) addACLs(e acl.Entry, rule node, operations []node) {
+	host := rule.get("host")
 	e.Host = cmp.Or(host.text(), "*")
+
+	isComplete := e.ResourceName != "" && e.Principal != "User:" // otherwise the missing key is reported
+	if isComplete && !rule.check(acls.Check(e)) {
+		return
+	}
 	if err := acls.CheckHost(e.Host); err != nil {
 		host.warn("this ACL never applies: %v", err)
 	}
@@ -146,7 +153,7 @@ func (l *loader) quota(n node) {
 		return
 	}
 
-	n.check(quotas.CheckEntity(entity))
+	n.check(cmp.Or(quotas.CheckEntity(entity), quotas.CheckNames(entity)))
 	l.addQuota(n, entity, names)
 }
 

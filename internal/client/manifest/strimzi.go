@@ -172,7 +172,7 @@ func (l *loader) strimziRule(n node, user string) {
 	} else if one.isPresent() {
 		operations = one
 	}
-	l.addACLs(e, n.get("host"), operations.required().items())
+	l.addACLs(e, n, operations.required().items())
 }
 
 func (l *loader) kafkaConnector(n node, name string) {

@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/team"
 )
 
@@ -94,6 +95,24 @@ func CheckEntity(e kadm.ClientQuotaEntity) error {
 	return nil
 }
 
+// CheckNames refuses an entity whose user or client id was meant to be another, so that its quotas would limit nobody.
+func CheckNames(e kadm.ClientQuotaEntity) error {
+	for _, part := range e {
+		var err error
+		switch {
+		case client.Deref(part.Name) == "":
+		case part.Type == "user":
+			err = auth.CheckUser(*part.Name)
+		default:
+			err = auth.CheckName(part.Type, *part.Name)
+		}
+		if err != nil {
+			return failure.Invalid("%v", err)
+		}
+	}
+	return nil
+}
+
 // List returns the quotas of an entity and the more specific ones. An empty entity finds all. Users that have only the limits of
 // a team are left out.
 func List(ctx context.Context, cl *client.Client, e kadm.ClientQuotaEntity) (kadm.DescribedClientQuotas, error) {
@@ -132,14 +151,30 @@ type Change = kadm.AlterClientQuotaEntry
 
 // Apply makes a change.
 func Apply(ctx context.Context, cl *client.Client, change Change) error {
+	if err := check(change); err != nil {
+		return err
+	}
+
 	res, err := cl.Admin.AlterClientQuotas(ctx, []Change{change})
 	return refusal(change, res, err)
 }
 
 // Validate asks the cluster whether it would accept a change.
 func Validate(ctx context.Context, cl *client.Client, change Change) error {
+	if err := check(change); err != nil {
+		return err
+	}
+
 	res, err := cl.Admin.ValidateAlterClientQuotas(ctx, []Change{change})
 	return refusal(change, res, err)
+}
+
+// check lets quotas be removed under any name, because other tools may have set them.
+func check(change Change) error {
+	if slices.ContainsFunc(change.Ops, func(op kadm.AlterClientQuotaOp) bool { return !op.Remove }) {
+		return CheckNames(change.Entity)
+	}
+	return nil
 }
 
 func refusal(change Change, res kadm.AlteredClientQuotas, err error) error {

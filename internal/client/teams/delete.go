@@ -50,7 +50,7 @@ func PlanDeletion(ctx context.Context, cl *client.Client, s Status, name string)
 // Delete deletes the team. The limits go last, so that the team never has rights without them, and another
 // attempt still finds it.
 func (d Deletion) Delete(ctx context.Context, cl *client.Client) error {
-	if err := users.Delete(ctx, cl, d.Login); err != nil {
+	if err := users.DeletePasswords(ctx, cl, d.Login); err != nil {
 		return err
 	}
 	if len(d.ACLs) > 0 {

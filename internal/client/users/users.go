@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/scram"
 )
 
@@ -63,8 +64,11 @@ func (list Users) Find(name string) (User, *failure.Error) {
 	return User{}, failure.Missing("user", name, "klamm user list", list.Names())
 }
 
-// CheckNew refuses a name that is taken. The protocol would overwrite that user's password.
+// CheckNew refuses a name that was meant to be another, or that is taken. The protocol would overwrite that user's password.
 func (list Users) CheckNew(name string) error {
+	if err := auth.CheckUser(name); err != nil {
+		return failure.Invalid("%v", err)
+	}
 	if list.index(name) < 0 {
 		return nil
 	}
@@ -101,8 +105,8 @@ func SetPassword(ctx context.Context, cl *client.Client, u User, password string
 	return nil
 }
 
-// Delete deletes all passwords of a user.
-func Delete(ctx context.Context, cl *client.Client, u User) error {
+// DeletePasswords deletes the passwords for a user's mechanisms, and nothing else. PlanDeletion deletes a whole user.
+func DeletePasswords(ctx context.Context, cl *client.Client, u User) error {
 	// A request may name a user only once.
 	for _, text := range u.Mechanisms {
 		m, _ := scram.Parse(text)

@@ -114,7 +114,11 @@ func deleteUser(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := users.Delete(q.ctx, q.client, u); err != nil {
+	deletion, err := users.PlanDeletion(q.ctx, q.client, u)
+	if err != nil {
+		return nil, err
+	}
+	if err := deletion.Delete(q.ctx, q.client); err != nil {
 		return nil, err
 	}
 	q.console.sessions.endUser(u.Name)

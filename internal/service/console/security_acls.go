@@ -108,6 +108,9 @@ func grantACLs(q *request) (any, error) {
 	if rule.Principal == "" || len(entries) == 0 {
 		return nil, failure.Invalid("name a principal, a resource and at least one operation")
 	}
+	if err := acls.Check(entries...); err != nil {
+		return nil, failure.Invalid("%s", err)
+	}
 	if err := acls.Create(q.ctx, q.client, entries); err != nil {
 		return nil, aclFailure(err, "could not create the ACLs")
 	}

@@ -245,8 +245,18 @@ func (e *exporter) teamsAndACLs(ctx context.Context) error {
 	}
 
 	ofTeams := setOf(allRights(status))
+
+	// Applying the export revokes the rights that it lacks, so it has all of each principal that it names.
+	isNamed := map[string]bool{}
 	for _, entry := range e.state.ACLs {
-		if e.wants(manifest.ACLs) && !ofTeams[entry] && e.prefixes.matchACL(entry) {
+		if !ofTeams[entry] && e.prefixes.matchACL(entry) && entry.Principal != "User:*" {
+			isNamed[entry.Principal] = true
+		}
+	}
+
+	for _, entry := range e.state.ACLs {
+		isWanted := e.prefixes.matchACL(entry) || isNamed[entry.Principal]
+		if e.wants(manifest.ACLs) && !ofTeams[entry] && isWanted {
 			e.out.ACLs = append(e.out.ACLs, entry)
 		}
 	}

@@ -97,6 +97,8 @@ type planner struct {
 	users users.Users
 	self  string // the client's user, if it is known
 
+	teamsHidden error // the refusal, if the client may not list the teams
+
 	hasLeases       bool         // see queues.HasLeases; false if the files have no queues
 	pointsRetention string       // see readPointsRetention
 	jobs            *impact.Jobs // see findJobs

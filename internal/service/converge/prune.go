@@ -32,12 +32,9 @@ func deletion(kind, name, loss string) *Change {
 }
 
 func (p *planner) planPruning(ctx context.Context) error {
-	if (len(p.Prune) > 0 || p.Revoke) && len(p.files.Incomplete) > 0 {
+	if len(p.Prune) > 0 && len(p.files.Incomplete) > 0 {
 		p.refuse(manifest.Place{}, "the files are an incomplete export, so pruning could delete what it has missed; "+
 			"complete them, and remove the key incomplete")
-	}
-	if p.Revoke && !p.files.Has[manifest.ACLs] {
-		p.warn("--revoke does nothing, because the files have no section acls; write acls: [] to revoke all rights of their users")
 	}
 	p.warnOfExtraACLs()
 

@@ -17,7 +17,9 @@ import (
 	"github.com/klamm/klamm/internal/security/acl"
 )
 
-func (p *planner) pruneUsers(context.Context) error {
+func (p *planner) pruneUsers(ctx context.Context) error {
+	declared := setOf(p.files.ACLs)
+
 	for _, u := range p.users {
 		_, isTeam := p.teamNamed(u.Name)
 
@@ -28,9 +30,17 @@ func (p *planner) pruneUsers(context.Context) error {
 		case p.teams.Cluster != nil && slices.Contains(p.teams.Cluster.SuperUsers, "User:"+u.Name):
 			p.warn("user %s is not pruned, because it is a super user", u.Name)
 		default:
-			p.add(deletion("user", u.Name, "its password"), func(ctx context.Context) error {
-				return users.Delete(ctx, p.Client, u)
-			})
+			d, err := users.PlanDeletion(ctx, p.Client, u)
+			if err != nil {
+				return err
+			}
+
+			lost := "its password"
+			d.ACLs = slices.DeleteFunc(d.ACLs, func(e acl.Entry) bool { return declared[e] })
+			if len(d.ACLs) > 0 {
+				lost += " and " + humanize.Count(len(d.ACLs), "ACL")
+			}
+			p.add(deletion("user", u.Name, lost), func(ctx context.Context) error { return d.Delete(ctx, p.Client) })
 		}
 	}
 	return nil
@@ -77,8 +87,8 @@ func (p *planner) extraACLs() []acl.Entry {
 	})
 }
 
-// namedPrincipals returns a test for the ACLs whose principal has others in the files, or is a user of the files. Files
-// without ACLs say nothing about rights.
+// namedPrincipals returns a test for the ACLs whose principal has others in the files, or is a user or a team of the
+// files. Files without ACLs say nothing about rights.
 func (p *planner) namedPrincipals() func(acl.Entry) bool {
 	named := map[string]bool{}
 	for _, e := range p.files.ACLs {
@@ -86,8 +96,9 @@ func (p *planner) namedPrincipals() func(acl.Entry) bool {
 	}
 
 	return func(e acl.Entry) bool {
-		isUser := p.files.Mentions(manifest.Users, strings.TrimPrefix(e.Principal, "User:"))
-		return p.files.Has[manifest.ACLs] && (named[e.Principal] || isUser)
+		name := strings.TrimPrefix(e.Principal, "User:")
+		isDeclared := p.files.Mentions(manifest.Users, name) || p.files.Mentions(manifest.Teams, name)
+		return p.files.Has[manifest.ACLs] && (named[e.Principal] || isDeclared)
 	}
 }
 
@@ -107,16 +118,10 @@ func (p *planner) warnOfExtraACLs() {
 	isNamed, isUnwanted := p.namedPrincipals(), p.unwantedACLs()
 
 	staying := slices.DeleteFunc(p.extraACLs(), func(e acl.Entry) bool { return !isNamed(e) || isUnwanted(e) })
-	if len(staying) == 0 {
-		return
+	if len(staying) > 0 {
+		p.warn("these ACLs are not in the files, and stay unless they are pruned: %s",
+			humanize.List(client.Map(staying, acls.Sentence)))
 	}
-
-	means := "pruned"
-	if !p.Revoke {
-		means += ", or revoked with --revoke"
-	}
-	p.warn("these ACLs are not in the files, and stay unless they are %s: %s",
-		means, humanize.List(client.Map(staying, acls.Sentence)))
 }
 
 // warnOfNamesakes names those who lose something although the files say nothing about them, only because their names
@@ -155,6 +160,9 @@ func (p *planner) pruneACLs(context.Context) error {
 
 	extra := &reconcile.State{Settings: reconcile.Settings{ACLs: p.extraACLs()}}
 	changes := reconcile.Compare(reconcile.Settings{}, extra, &reconcile.Prune{ACL: isPruned})
+	if len(changes) > 0 && p.teamsHidden != nil { // the extra rights may be those of a team
+		return p.teamsHidden
+	}
 
 	for _, e := range extra.ACLs {
 		if isUnwanted(e) && !isPruned(e) {

@@ -27,10 +27,13 @@ func (p *planner) read(ctx context.Context) (err error) {
 	}
 
 	// Without the list of teams, their ACLs and users would look like any others.
-	prunesAccess := p.Revoke || p.prunes(manifest.ACLs) || p.prunes(manifest.Users) || p.prunes(manifest.Teams)
+	prunesAccess := p.prunes(manifest.ACLs) || p.prunes(manifest.Users) || p.prunes(manifest.Teams)
 	isHarmless := isCode(err, failure.CodeNotHere) || isCode(err, failure.CodeAuth) && !prunesAccess
 	if err != nil && (len(p.files.Teams) > 0 || !isHarmless) {
 		return err
+	}
+	if isCode(err, failure.CodeAuth) {
+		p.teamsHidden = err
 	}
 
 	if len(p.files.Users) > 0 || p.prunes(manifest.Users) {

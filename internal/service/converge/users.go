@@ -101,7 +101,7 @@ func (p *planner) planLogin(change *Change, old users.User, want manifest.User) 
 		if err := users.SetPassword(ctx, p.Client, want.User, want.Password); err != nil {
 			return err
 		}
-		return users.Delete(ctx, p.Client, dropped)
+		return users.DeletePasswords(ctx, p.Client, dropped)
 	}
 
 	if want.Name == p.self {
