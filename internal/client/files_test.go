@@ -120,7 +120,7 @@ func TestSecurityPropertiesWithoutEffectGetAWarning(t *testing.T) {
 		"ssl.crl.location=/crl":                                                          "ssl.crl.location",
 		"sasl.login.callback.handler.class=com.example.Handler":                          "sasl.login.callback.handler.class",
 		"security.protocol=SSL\nssl.cipher.suites=TLS_NEW_CIPHER,TLS_AES_128_GCM_SHA256": "TLS_NEW_CIPHER",
-		"sasl.jaas.config=a.B required;":                                                 "security.protocol is not set",
+		"ssl.truststore.location=/ca.pem":                                                "security.protocol is not set",
 	} {
 		if c, err := loadConfig(t, nil, line); err != nil || !strings.Contains(strings.Join(c.Warnings, "\n"), want) {
 			t.Errorf("%s: no warning about %s; %v", line, want, err)

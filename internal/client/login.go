@@ -35,7 +35,10 @@ func (c *Config) secure() error {
 	}
 	moduleErr := c.parseModule() // the admin listener may need the login although the brokers do not
 	if !strings.HasPrefix(protocol, "SASL_") {
-		if c.values["security.protocol"] == "" && cmp.Or(c.values["sasl.jaas.config"], c.values["ssl.truststore.location"]) != "" {
+		if c.values["security.protocol"] == "" && c.hasCredentials() {
+			return ErrNoProtocol
+		}
+		if c.values["security.protocol"] == "" && c.values["ssl.truststore.location"] != "" {
 			c.warn("security.protocol is not set, so brokers get no login and no encryption; add security.protocol=SASL_SSL or SSL")
 		}
 		return nil

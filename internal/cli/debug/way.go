@@ -56,7 +56,7 @@ func (w *way) ask(ctx context.Context) (check, bool) {
 	f := failure.From(errors.Join(errs...))
 	k := check{"broker", bad, fmt.Sprintf("%s accepts connections, but does not answer like a Kafka broker: %s", strings.Join(w.seeds, ","), f.Error()), "if it expects TLS or SASL, set -X security.protocol=... or use a profile"}
 	if f.Code == failure.CodeAuth {
-		k.Try = "-X sasl.mechanism=... -X sasl.username=... -X sasl.password=..., or a profile"
+		k.Try = "-X security.protocol=... -X sasl.mechanism=... -X sasl.username=... -X sasl.password=..., or a profile"
 	}
 	if failure.Expired(errors.Join(errs...)) {
 		k.Detail, k.Try = strings.Join(w.seeds, ",")+": "+f.Why, f.Try

@@ -120,7 +120,18 @@ func (r *run) connect(props map[string]string, opts ...kgo.Opt) (*client.Client,
 	brokers := cmp.Or(r.text("bootstrap-server"), props["bootstrap.servers"])
 	a := *r.app
 	a.SetConnection(brokers, known)
-	return a.Client(r.ctx, r.cmd, append([]kgo.Opt{kgo.RetryTimeout(time.Minute)}, opts...)...)
+	opts = append([]kgo.Opt{kgo.RetryTimeout(time.Minute)}, opts...)
+
+	cl, err := a.Client(r.ctx, r.cmd, opts...)
+	if err == nil || failure.From(err).Why != client.ErrNoProtocol.Error() {
+		return cl, err
+	}
+
+	// Kafka's tools connect without the login.
+	fmt.Fprintln(r.err, "warning: security.protocol is not set, so brokers get no login and no encryption")
+	known["security.protocol"] = "PLAINTEXT"
+	a.SetConnection(brokers, known)
+	return a.Client(r.ctx, r.cmd, opts...)
 }
 
 // logIn is connect for producers and consumers, which would retry a failed login forever without a word.

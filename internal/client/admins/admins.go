@@ -179,7 +179,8 @@ func (at Listener) Unreachable(err error) *failure.Error {
 	if r := (*refused)(nil); errors.As(err, &r) && (r.status == http.StatusUnauthorized || r.status == http.StatusForbidden) {
 		f := &failure.Error{
 			Code: failure.CodeAuth, What: "the admin listener at " + at.Addr + " refuses this client", Why: r.why,
-			Try: "a profile, or -X sasl.mechanism, sasl.username and sasl.password, of a user who may see its pages",
+			Try: "a profile, or -X security.protocol, sasl.mechanism, sasl.username and sasl.password, " +
+				"of a user who may see its pages",
 		}
 		if r.status == http.StatusUnauthorized && strings.HasPrefix(r.url, "http:") {
 			f.Try += "; if the brokers use TLS, credentials are only sent with TLS, so begin " +
