@@ -221,16 +221,20 @@ func (q *request) readPartitions() (partitions []kadm.Partition, err error) {
 }
 
 func acknowledge(_ context.Context, q *request, i *instance) (any, error) {
-	var body struct {
-		Acks []ack `json:"acks"`
-	}
+	var acks []ack
+	body := struct {
+		Acks *[]ack `json:"acks"`
+	}{&acks}
 	if err := q.decode(&body); err != nil {
 		return nil, err
+	}
+	if body.Acks == nil { // null is how some languages write an empty list, so it must not accept everything
+		acks = []ack{}
 	}
 
 	if i.member == nil {
 		return nil, refuse(codeIllegalState,
 			`only a subscribed instance with "group.type":"share" acknowledges; others POST to /offsets`)
 	}
-	return nil, i.member.acknowledge(body.Acks)
+	return nil, i.member.acknowledge(acks)
 }

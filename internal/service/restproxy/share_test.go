@@ -21,6 +21,12 @@ func TestAJobOfAWrongFormatComesAfterItsNeighbors(t *testing.T) {
 	})
 	equal(t, valuesOf(got), "a", "b")
 
+	// An empty list accepts nothing, however it is written.
+	p.expect("POST "+instance+"/acks", `{"acks":null}`, 204)
+	p.expect("POST "+instance+"/acks", `{"acks":[]}`, 204)
+	p.expect("POST "+instance+"/acks", `{"acks":[{"topic":"jobs","partition":0,"offset":1}]}`, 204)
+	p.expect("POST "+instance+"/acks", `{"acks":[{"topic":"jobs","partition":0,"offset":2}]}`, 204)
+
 	// Accepting everything that was delivered leaves the bad job to its own verdict.
 	p.expect("GET "+instance+"/records", "", 406)
 	p.expect("POST "+instance+"/acks", "", 204)
