@@ -21,6 +21,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/foundation/text"
+	"github.com/klamm/klamm/internal/protocol/confidential"
 )
 
 // export returns klamm topic export.
@@ -161,6 +162,9 @@ func (e *exporting) resumable(c *cobra.Command, f *failure.Error) error {
 	}
 
 	f.Try = c.CommandPath() + " " + e.of.topic + " --file " + e.file + " --resume"
+	if e.ShowSecrets || f.Why == confidential.Reason {
+		f.Try += " --show-secrets"
+	}
 	if e.Skips.Needed() {
 		f.Try += " --skip-unreadable"
 	}

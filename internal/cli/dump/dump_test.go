@@ -71,6 +71,26 @@ func TestLogDumpShowsBatchesRecordsAndDamage(t *testing.T) {
 	}
 }
 
+func TestLogDumpHidesAConnectorsPasswordUnlessAsked(t *testing.T) {
+	b := record.NewBuilder(record.NewCodecs(1), record.BuilderOptions{})
+	b.Append(0, []byte("connector-shop"), []byte(`{"properties":{"connector.class":"C","pin":"s3cret"}}`))
+	segment, err := b.Finish()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	path := filepath.Join(t.TempDir(), "0.log")
+	if err := os.WriteFile(path, segment, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	for flag, isShown := range map[string]bool{"-otable": false, "-ojson": false, "--show-secrets": true} {
+		if exit, out, _ := klammDump(t, flag, path); exit != 0 || strings.Contains(out, "s3cret") != isShown {
+			t.Errorf("%s: exit %d: %s", flag, exit, out)
+		}
+	}
+}
+
 // testSegment is two batches: two records at 0 and one at 2.
 func testSegment(t *testing.T, codecs *record.Codecs) []byte {
 	t.Helper()

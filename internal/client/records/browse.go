@@ -46,8 +46,11 @@ func Browse(ctx context.Context, cl *client.Client, spans []Span, o BrowseOption
 	ctx, account := budget.Scope(ctx)
 	defer account.Close()
 
+	noteHeld(spans, o.Note)
+
 	b := &browser{o: o, left: o.Limit, byIndex: map[int32]*lane{}, account: account}
 	for _, s := range spans {
+		s.Held = 0 // or each window would repeat the note
 		l := &lane{unread: s}
 		l.frontier.Store(unknownRank)
 		if o.Order == ByOffset {

@@ -106,11 +106,7 @@ func (v *viewer) sendPage(ctx context.Context, order records.Order) error {
 	o := records.BrowseOptions{Order: order}
 	o.Committed, o.NoSecrets = v.committed, true
 	o.Limit, o.Filter = recordsPerPage, v.filter()
-	o.Note = func(format string, args ...any) {
-		if note := fmt.Sprintf(format, args...); !slices.Contains(state.Notes, note) { // a page takes several reads
-			state.Notes = append(state.Notes, note)
-		}
-	}
+	o.Note = func(format string, args ...any) { state.Notes = append(state.Notes, fmt.Sprintf(format, args...)) }
 	o.Progress = func(n, _ int64) {
 		state.Searched += n
 		if time.Since(reported) >= updateInterval {
