@@ -51,6 +51,10 @@ func TestAUserWhoMayWriteNothingChangesNothing(t *testing.T) {
 	} {
 		s.want(bob.do("/ksql", script(statement)), "403 ")
 	}
+
+	c.allow("bob", "default_", kadm.OpDescribe)
+	s.want(bob.do("/query", script("SELECT * FROM ksql_processing_log EMIT CHANGES")), "403 ")
+	s.want(c.topics(), "!processing_log")
 }
 
 func TestATypeBelongsToItsCreator(t *testing.T) {

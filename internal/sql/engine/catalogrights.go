@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
@@ -25,14 +26,20 @@ func (x *execution) authorizeCatalog() error {
 		"ask for the right to write at least one topic, or query topics by their names", ErrForbidden)
 }
 
-// authorizeWrite checks that the user may write a topic, which need not exist.
-func (x *execution) authorizeWrite(topic string) error {
-	isAllowed, err := x.Cluster.MayWrite(x.ctx, topic)
-	if err != nil {
+// authorizeByName is authorize for a topic that need not exist.
+func (x *execution) authorizeByName(topic string, op auth.Operation) error {
+	isAllowed, err := x.Cluster.Allows(x.ctx, op, topic)
+	if err != nil || isAllowed {
 		return err
 	}
-	if !isAllowed {
-		return explain(ErrForbidden, "write", topic)
+
+	return explain(ErrForbidden, op.String(), topic)
+}
+
+// authorizeWrite checks that the user may write a topic, which need not exist.
+func (x *execution) authorizeWrite(topic string) error {
+	if err := x.authorizeByName(topic, auth.Write); err != nil {
+		return err
 	}
 
 	x.isWriter = true

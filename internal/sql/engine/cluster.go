@@ -46,8 +46,8 @@ type Cluster interface {
 	Topics(ctx context.Context) ([]string, error)
 	// Topic describes a topic, or returns ErrNoTopic.
 	Topic(ctx context.Context, name string) (Topic, error)
-	// MayWrite reports whether the user may write a topic, which need not exist.
-	MayWrite(ctx context.Context, topic string) (bool, error)
+	// Allows reports whether the user may do an operation on a topic, which need not exist.
+	Allows(ctx context.Context, op auth.Operation, topic string) (bool, error)
 	// MayWriteAnyTopic reports whether the user may write at least one topic.
 	MayWriteAnyTopic(ctx context.Context) (bool, error)
 	// ForListing returns a context in which Topic asks for the user's rights first. The user has not named the topics of a
@@ -126,12 +126,12 @@ func (r remote) Topics(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-// MayWrite implements Cluster.
-func (r remote) MayWrite(ctx context.Context, topic string) (bool, error) {
+// Allows implements Cluster.
+func (r remote) Allows(ctx context.Context, op auth.Operation, topic string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.client.Timeout)
 	defer cancel()
 
-	lacks, err := acls.Lacks(ctx, r.client, auth.Right{Operation: auth.Write, Resource: auth.Topic, Name: topic})
+	lacks, err := acls.Lacks(ctx, r.client, auth.Right{Operation: op, Resource: auth.Topic, Name: topic})
 	return err == nil && !lacks, err
 }
 

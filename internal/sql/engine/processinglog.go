@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/plan"
@@ -69,6 +70,10 @@ func (x *execution) resolveProcessingLog() (*plan.Source, int32, error) {
 		x.Cluster = withEmptyTopic{x.Cluster, log.Topic}
 		return log.source(), 1, nil
 	default:
+		// The server creates the topic with its own rights, which a user who may only describe it must not borrow.
+		if err := x.authorizeByName(log.Topic, auth.Read); err != nil {
+			return nil, 0, err
+		}
 		if err = log.CreateTopic(x.ctx); err == nil {
 			t, err = x.authorize(log.Topic, kmsg.ACLOperationRead)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/formats"
+	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/format"
@@ -67,8 +68,8 @@ func (c *Cluster) Topic(_ context.Context, name string) (engine.Topic, error) {
 	return engine.Topic{ID: t.id, Partitions: t.partitions, Replicas: 1, Allowed: []kmsg.ACLOperation{kmsg.ACLOperationAll}}, nil
 }
 
-// MayWrite implements engine.Cluster. It has no ACLs.
-func (*Cluster) MayWrite(context.Context, string) (bool, error) { return true, nil }
+// Allows implements engine.Cluster. It has no ACLs.
+func (*Cluster) Allows(context.Context, auth.Operation, string) (bool, error) { return true, nil }
 
 // MayWriteAnyTopic implements engine.Cluster.
 func (*Cluster) MayWriteAnyTopic(context.Context) (bool, error) { return true, nil }
