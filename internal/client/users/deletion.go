@@ -50,7 +50,11 @@ func (d Deletion) check(ctx context.Context, cl *client.Client) error {
 	keeping := "klamm user delete " + name + " --keep-acls"
 	refusal := failure.Invalid("user %s cannot be deleted with its ACLs", d.Name)
 
-	if d.Name == cl.Config.User() {
+	self, err := acls.Identify(ctx, cl)
+	if err != nil {
+		return err
+	}
+	if self.Principal == "User:"+d.Name || cl.Config.User() == d.Name { // Apache Kafka does not say who the client is
 		refusal.Why = "this client logs in as that user, and would lose its rights halfway"
 		refusal.Try = "log in as another user"
 		return refusal
