@@ -21,6 +21,10 @@ type Formatted struct {
 // random ids. directoryIDs are the ids of cfg's log directories, in order; missing ones are random. Without an id in cfg, the
 // cluster's id is random too, or unknown until the node has met the others. Format refuses directories that already hold data.
 func Format(cfg nodeconfig.Config, h Host, directoryIDs []string) ([]Formatted, error) {
+	if err := CheckDirs(cfg, h); err != nil {
+		return nil, err
+	}
+
 	dirs := slices.Clone(cfg.LogDirs)
 	if !slices.Contains(dirs, cfg.MetadataDir) {
 		dirs = append(dirs, cfg.MetadataDir)

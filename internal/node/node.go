@@ -124,6 +124,10 @@ type Info struct {
 // those that do not exist.
 func New(cfg nodeconfig.Config, h Host, log *slog.Logger, reg prometheus.Registerer) (Node, error) {
 	started := time.Now()
+	if err := CheckDirs(cfg, h); err != nil {
+		return nil, err
+	}
+
 	identity, err := membership.Identify(&cfg, h.Disk)
 	if err != nil {
 		return nil, err

@@ -44,6 +44,10 @@ func (n *instance) logConfigWarnings(context.Context) error {
 	for _, w := range n.cfg.Warnings {
 		n.log.Warn("the configuration may not do what you want", "event", "config_warning", "warning", w)
 	}
+	if n.cfg.DirsByDefault {
+		n.log.Warn("the configuration may not do what you want", "event", "config_warning", "warning",
+			"the system may delete the data in "+n.cfg.LogDirs[0]+"; stop the node, move that directory, and name it in log.dirs")
+	}
 	logNoEffect(n.log, n.cfg.NoEffect)
 	return nil
 }

@@ -62,6 +62,8 @@ type Config struct {
 	FirstUsers []User
 	// LogDirs are the log directories, at least one.
 	LogDirs []string
+	// DirsByDefault says that nobody has named a directory for the node's data, so that LogDirs has Kafka's default in /tmp.
+	DirsByDefault bool
 	// MetadataDir is the directory of the metadata log, which may be one of LogDirs.
 	MetadataDir string
 	// WALDirs has the directory of the write-ahead log for each of LogDirs. It is empty if they hold their own.

@@ -96,9 +96,9 @@ func ConfigKeys() []config.Key {
 		{Name: "listeners", Scope: config.Broker, Kind: config.List, Default: "PLAINTEXT://:9092",
 			Doc: "The addresses that the broker listens on, as NAME://host:port. Without a host, only clients on the same machine can connect."},
 		{Name: "log.dir", Scope: config.Broker, Kind: config.List, Default: "/tmp/kafka-logs",
-			Doc: "The old name of log.dirs."},
+			Doc: "The old name of log.dirs. Its default applies only to a node that has data there already."},
 		{Name: "log.dirs", Scope: config.Broker, Kind: config.List, Null: true,
-			Doc: "The directories that hold the data."},
+			Doc: "The directories that hold the data. A new node needs at least one."},
 		{Name: KeyWALDirs, Scope: config.Broker, Kind: config.List, Null: true,
 			Doc: "Directories on other volumes for the write-ahead log: one for all of log.dirs, or one for each. " +
 				"If not set, each log directory holds its own."},

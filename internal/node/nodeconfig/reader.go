@@ -392,6 +392,10 @@ func (r *reader) directories(cfg *Config) {
 		cfg.MetadataDir = filepath.Clean(r.value("metadata.log.dir"))
 	}
 	r.walDirs(cfg)
+
+	// A node that is only a controller has no other data than its metadata log.
+	isNamed := r.value("log.dirs") != "" || r.isSet("log.dir")
+	cfg.DirsByDefault = !isNamed && (cfg.Broker || r.value("metadata.log.dir") == "")
 }
 
 // authorizer checks the authorizer, and that nodes may work together under it.
