@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -30,6 +31,8 @@ type description struct {
 	Inherited configs `json:"inherited,omitempty"`
 	// Records is the number of records in the export.
 	Records int64 `json:"records"`
+	// ExportedAt is when the latest run began. Exports of releases before 0.8 lack it.
+	ExportedAt time.Time `json:"exported_at,omitzero"`
 	// Starts and Ends have the offsets from and up to which each partition was read.
 	Starts map[int32]int64 `json:"starts,omitempty"`
 	Ends   map[int32]int64 `json:"ends"`

@@ -186,6 +186,7 @@ func (e *exporting) look(ctx context.Context, topic string) error {
 	e.of = source{topic: d.Topic, id: d.ID, partitions: int32(len(d.Partitions))}
 
 	e.description = e.of.describe()
+	e.description.ExportedAt = time.Now().UTC().Truncate(time.Second)
 	e.description.Starts = map[int32]int64{}
 	e.description.Ends = map[int32]int64{}
 	e.description.Replicas = math.MaxInt16

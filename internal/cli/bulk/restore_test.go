@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -149,6 +150,18 @@ func TestOldRecordsDoNotExpireUnnoticed(t *testing.T) {
 	if exit := apptest.RunApp(t, pipe, build, b.addr, "topic", "import", "week"); exit != app.ExitPartly {
 		t.Errorf("exit %d from a pipe", exit)
 	}
+}
+
+func TestAnExportThatHasAgedIsNotImportedOnlyToExpire(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t)
+	file := filepath.Join(t.TempDir(), "t.jsonl")
+	d := description{Topic: "t", Partitions: 1, Replicas: 1, Records: 1, Configs: configs{keyRetentionMs: "604800000"}}
+	d.ExportedAt = time.Date(2020, 1, 2, 0, 0, 0, 0, time.UTC)
+	must(t, os.WriteFile(file, []byte(oldRecord), 0o600), writeNote(file+descriptionSuffix, d))
+
+	b.expect(t, app.ExitRefused, "-c retention.ms=-1", "", "topic import t --file "+file)
+	b.expect(t, app.ExitOK, ": 1 record", "", "topic import t -c retention.ms=-1 --file "+file)
 }
 
 // trimmedTopic creates a topic with the offsets 2 to 9 and a group with its name at 5. It returns their exports.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"strings"
+	"time"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client/failure"
@@ -54,7 +55,7 @@ func warnOfAppendTime(a *app.App, topic string) {
 }
 
 // checkRetention refuses a topic that would delete records which the original kept. A log always has some records
-// beyond its own retention, so a topic that keeps as much as the original only gets a warning.
+// beyond its own retention, so a topic that keeps as much as the original only gets a warning, unless the export has aged.
 func (i *importing) checkRetention(actual configs) error {
 	lifted := i.liftRetention(actual)
 	if len(lifted) == 0 {
@@ -66,7 +67,8 @@ func (i *importing) checkRetention(actual configs) error {
 	stricter := false
 	for key := range lifted {
 		exceeded[key] = actual[key]
-		stricter = stricter || actual.limit(key) < original.limit(key) && i.configs[key] != actual[key]
+		keepsLess := actual.limit(key) < original.limit(key) || key == keyRetentionMs && i.hasAged(actual.limit(key))
+		stricter = stricter || keepsLess && i.configs[key] != actual[key]
 	}
 
 	// With an unknown original, the import is only refused if it fills a segment, which retention deletes at once.
@@ -90,6 +92,14 @@ func (i *importing) checkRetention(actual configs) error {
 		Why:  fmt.Sprintf("some are beyond its %s", exceeded),
 		Try:  remedy + ", or --allow-expiry",
 	}
+}
+
+// hasAged reports whether the export is so old that a retention of so many milliseconds deletes much that the original still had.
+func (i *importing) hasAged(retentionMs int64) bool {
+	const fresh = time.Hour
+
+	at := i.description.ExportedAt
+	return !at.IsZero() && i.app.Time().Sub(at).Milliseconds() > min(retentionMs, fresh.Milliseconds())
 }
 
 // liftRetention returns the changes that keep retention from deleting records of the input right away.
