@@ -51,7 +51,7 @@ func startBench(ctx context.Context, dir string, partitions int32) (b *bench, er
 	if err := b.write(ctx, b.primary, int(partitions)*recordsPerBatch); err != nil {
 		return b, err
 	}
-	if err := b.pair.CreateMirror(ctx); err != nil {
+	if err := b.pair.CreateMirror(ctx, "--standby=false"); err != nil {
 		return b, err
 	}
 

@@ -27,8 +27,9 @@ The file has the source's client properties, and these keys:
   groups.include, groups.exclude    the same for groups
   klamm.max.bytes.per.second        a limit, such as 50MB
 
-With --standby, a failover returns to one instant of the source, so that transactions are whole and exactly-once jobs stay
-exact. That removes the records of later transactions, and makes the source read-only when it returns.
+If the source is Klamm, the mirror is a standby: a failover returns to one instant of the source, so that transactions are
+whole and exactly-once jobs stay exact. That sets the records of later transactions aside, and makes the source read-only when
+it returns. --standby=false chooses a plain mirror, whose failover can split transactions.
 
 The configuration is stored in a topic, so write secrets as references to the service's config providers, such as
 ${file:PATH:KEY}. A profile's file:PATH and env:NAME become references to the providers dir and env.
@@ -151,6 +152,9 @@ func check(ctx context.Context, a *app.App, form *app.Form, d *mirrors.Definitio
 
 	page := func(w io.Writer, plan *mirrors.Plan) {
 		fmt.Fprintf(w, "mirror %s would copy %s from %s\n", d.Name, summary(plan), d.Source())
+		if plan.Standby {
+			fmt.Fprintln(w, "it would be a standby")
+		}
 		printSection(w, false, plan.Items, []app.Column[mirrors.Item]{
 			{Name: "kind"}, {Name: "name"}, {Name: "detail", Sparse: true},
 		})
@@ -167,6 +171,9 @@ func define(ctx context.Context, a *app.App, form *app.Form, d *mirrors.Definiti
 	}
 
 	a.Say("%s mirror %s, which copies %s from %s", did, d.Name, summary(plan), d.Source())
+	if plan.Standby {
+		a.Say("it is a standby, so a failover keeps transactions whole, and makes the source read-only")
+	}
 	a.Say("to follow it: klamm mirror describe %s", d.Name)
 	return app.PrintPages(a, form, 1, planList(d, plan), func(w io.Writer, plan *mirrors.Plan) { printNotes(w, plan.Notes) })
 }

@@ -45,7 +45,7 @@ func addSourceFlags(a *app.App, c *cobra.Command) *source {
 	flags.StringArrayVarP(&s.set, "set", "s", nil, "property that overrides the file and the profile, as key=value (repeatable)")
 	flags.StringArrayVar(&s.topics, "topics", nil, "regular expressions for the topics to copy, with commas (topics.include)")
 	flags.BoolVar(&s.standby, "standby", false,
-		"fail over to a cut of all topics and groups; the source must be Klamm (klamm.standby)")
+		"fail over to a cut of all topics and groups; the default if the source is Klamm (klamm.standby)")
 
 	keys := client.Map(ownKeys, func(key string) string { return key + "=" })
 	const unfinished = cobra.ShellCompDirectiveNoSpace | cobra.ShellCompDirectiveNoFileComp

@@ -114,6 +114,20 @@ func Parse(name string, values map[string]string) (*Definition, error) {
 // Source returns the source's brokers as the user has given them.
 func (d *Definition) Source() string { return d.Client[keyBrokers] }
 
+// ChoosesStandby reports whether KeyStandby is set. Otherwise the mirror becomes a standby if its source is Klamm.
+func (d *Definition) ChoosesStandby() bool {
+	_, isSet := d.Properties[KeyStandby]
+	return isSet
+}
+
+// AsStandby returns the properties of a mirror with KeyStandby turned on. That is stored, because a standby has to know what
+// it is while its source is lost.
+func AsStandby(properties map[string]string) map[string]string {
+	next := maps.Clone(properties)
+	next[KeyStandby] = "true"
+	return next
+}
+
 // CopiesTopic reports whether the mirror includes a topic.
 func (d *Definition) CopiesTopic(name string) bool {
 	return !slices.Contains(ownTopics, name) && d.includes(KeyTopicsInclude, KeyTopicsExclude, name)

@@ -78,6 +78,9 @@ func (s *Store) Create(ctx context.Context, d *Definition) (*Plan, error) {
 	}
 
 	record := &Mirror{ID: rand.Text(), Properties: d.Properties, Created: time.Now().UTC(), SourceCluster: plan.SourceCluster}
+	if plan.Standby {
+		record.Properties = AsStandby(d.Properties)
+	}
 	return plan, s.update(ctx, func() ([]statelog.Record, error) {
 		var records []statelog.Record
 		if counterpart := s.state.Mirror(d.Name); counterpart != nil { // checkUnused refuses any other mirror
@@ -115,7 +118,11 @@ func (s *Store) Alter(ctx context.Context, d *Definition) (*Plan, error) {
 	}
 
 	return plan, s.change(ctx, d.Name, func(m *Mirror) error {
+		old, err := Parse(d.Name, m.Properties)
 		m.Properties = maps.Clone(d.Properties)
+		if err == nil && old.Standby && !d.ChoosesStandby() { // it would lose its cut, only to become a standby again
+			m.Properties = AsStandby(d.Properties)
+		}
 		return checkSource(m, d, plan)
 	})
 }

@@ -7,7 +7,7 @@ import (
 
 // Note is something that a mirror does not copy, or cannot do.
 type Note struct {
-	// Kind is mirror, topic, partition, group, setting, acl, quota, user, token, schema, right or KindWayBack.
+	// Kind is mirror, topic, partition, group, setting, acl, quota, user, token, schema, right, KindWayBack or KindStandby.
 	Kind string `json:"kind"`
 	Name string `json:"name"`
 	// What says what is the matter, and Try what to do about it. Try may be empty.
@@ -20,6 +20,9 @@ type Note struct {
 // KindWayBack is the kind of the notes about what the source lacks while topics are reversed.
 const KindWayBack = "way back"
 
+// KindStandby is the kind of the note that says why a mirror of a Klamm cluster has not become a standby.
+const KindStandby = "standby"
+
 // String names the subject, and says what is the matter.
 func (n Note) String() string { return strings.TrimSpace(n.Kind+" "+n.Name) + ": " + n.What }
 
@@ -27,6 +30,8 @@ func (n Note) String() string { return strings.TrimSpace(n.Kind+" "+n.Name) + ":
 type Plan struct {
 	// SourceCluster is the source's id.
 	SourceCluster string `json:"source_cluster"`
+	// Standby says that the mirror will be one.
+	Standby bool `json:"standby"`
 	// Items will be copied.
 	Items []Item `json:"items"`
 	// Notes say what will not be, and which rights are missing.

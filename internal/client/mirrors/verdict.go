@@ -78,6 +78,11 @@ func (d *Description) judgeAll(status *Status) {
 		UsersCompared: status.UsersCompared,
 	})
 	d.Failover.AtRisk = d.Failover.AtRisk || stranded && d.Standby
+
+	if slices.ContainsFunc(status.Notes, func(n Note) bool { return n.Kind == KindStandby }) {
+		d.Failover.AtRisk = true
+		d.Failover.Summary += "; the mirror cannot be a standby, so transactions may be split"
+	}
 }
 
 // judgeNarrowed replaces the verdict with one for the topics that Narrow has left.

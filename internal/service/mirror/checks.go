@@ -74,10 +74,14 @@ func (s *Service) check(ctx context.Context, home *client.Client, c *mirrors.Che
 	from := &source{service: s, definition: definition}
 	defer from.close()
 
-	plan := from.check(ctx, home)
+	var isNew, replacesCounterpart bool
+	s.log.View(func() {
+		m := s.state.Mirror(c.Name)
+		isNew = m == nil
+		replacesCounterpart = m != nil && m.Mirror != nil && m.Mirror.Counterpart
+	})
 
-	var isNew bool
-	s.log.View(func() { isNew = s.state.Mirror(c.Name) == nil })
+	plan := from.check(ctx, home, isNew || replacesCounterpart)
 	if isNew && plan.Refusal == nil {
 		mover := offsets.Mover{Definition: definition, Home: home}
 		plan.Notes = append(plan.Notes, mover.CheckNew(ctx, plan.Items)...)
@@ -92,7 +96,7 @@ func (s *Service) check(ctx context.Context, home *client.Client, c *mirrors.Che
 	return plan
 }
 
-func (s *source) check(ctx context.Context, home *client.Client) mirrors.Plan {
+func (s *source) check(ctx context.Context, home *client.Client, isNew bool) mirrors.Plan {
 	cl, err := s.connect(ctx)
 	if err != nil {
 		return refused(s.definition.Name, err)
@@ -102,7 +106,9 @@ func (s *source) check(ctx context.Context, home *client.Client) mirrors.Plan {
 	if err != nil {
 		return refused(s.definition.Name, err)
 	}
-	return setup.Link{Name: s.definition.Name, From: cl, To: home, Keeps: true}.Check(ctx, s.definition, registries)
+
+	link := setup.Link{Name: s.definition.Name, From: cl, To: home, Keeps: true, IsNew: isNew}
+	return link.Check(ctx, s.definition, registries)
 }
 
 func refused(name string, err error) mirrors.Plan {

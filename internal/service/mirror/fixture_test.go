@@ -191,8 +191,10 @@ func (s *instance) kill() {
 	s.stop()
 }
 
+// definition describes a plain mirror, unless more says otherwise.
 func (f *fixture) definition(more ...string) *mirrors.Definition {
 	values := f.old.properties()
+	values[mirrors.KeyStandby] = "false"
 	for _, pair := range more {
 		key, value, _ := strings.Cut(pair, "=")
 		values[key] = value

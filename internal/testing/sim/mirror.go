@@ -256,9 +256,7 @@ func (m *mirrorRun) create() (closeStore func(), err error) {
 	if m.rate > 0 {
 		values[mirrors.KeyRate] = fmt.Sprint(m.rate)
 	}
-	if m.standby {
-		values[mirrors.KeyStandby] = "true"
-	}
+	values[mirrors.KeyStandby] = fmt.Sprint(m.standby)
 	definition, err := mirrors.Parse(mirrorName, values)
 	if err != nil {
 		return nil, err

@@ -42,7 +42,7 @@ func main() {
 	flag.DurationVar(&o.duration, "duration", 0, "after each step has run once, choose more until this time has passed")
 	flag.DurationVar(&o.patience, "patience", 2*time.Minute, "how long an answer or the cluster's health may take")
 	flag.TextVar(o.steps, "steps", o.steps, "run only the steps that match this regular expression")
-	flag.BoolVar(&o.plain, "plain", false, "leave out --standby, so that the step failover must fail")
+	flag.BoolVar(&o.plain, "plain", false, "use a plain mirror, so that the step failover must fail")
 	program := flag.String("program", "", "become one of the shop's programs, which the suite starts by itself")
 	flag.Parse()
 

@@ -81,8 +81,8 @@ func onMirror(verb string, flags ...string) rig.Command {
 
 func (p *pair) keepStandby(ctx context.Context) error {
 	flags := []string{"--config", "old.properties"}
-	if !p.plain {
-		flags = append(flags, "--standby")
+	if p.plain {
+		flags = append(flags, "--standby=false")
 	}
 
 	if err := p.follow(ctx, p.primary, p.standby, onMirror("create", flags...)); err != nil {

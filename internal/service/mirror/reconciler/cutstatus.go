@@ -33,6 +33,9 @@ func (r *Reconciler) cutNotes(status *mirrors.Status, topics map[string]*mirrors
 		what := "its copies are not compacted or trimmed until it has stopped being a standby: " + failure.Text(err)
 		return []mirrors.Note{{Kind: "mirror", Name: r.Ledger.Name, What: what, Problem: true}}
 	}
+	if f := r.notStandby.Load(); f != nil && onlyCopies(topics) {
+		return []mirrors.Note{{Kind: mirrors.KindStandby, Name: r.Ledger.Name, What: f.What, Try: f.Try}}
+	}
 	if _, flows := direction(topics); !r.Definition.Standby || !flows {
 		return nil
 	}

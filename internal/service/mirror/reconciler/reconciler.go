@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/foundation/backoff"
@@ -71,6 +72,8 @@ type Reconciler struct {
 	wayBack atomic.Pointer[setup.WayBack]
 	// cutReport is nil until a standby's reconciler has tried to take a cut.
 	cutReport atomic.Pointer[cutReport]
+	// notStandby says why a mirror of a Klamm cluster has not become a standby, or is nil.
+	notStandby atomic.Pointer[failure.Error]
 	// failoverWaiting is what each topic has waited for in the latest attempt at a failover.
 	failoverWaiting atomic.Pointer[map[string]string]
 	copyingCluster  chan struct{} // full during syncCluster, which reads and writes the list of created ACLs
@@ -126,6 +129,9 @@ func (r *Reconciler) Run(ctx context.Context) {
 		running.Go(func() { r.runCuts(ctx) })
 	} else {
 		running.Go(func() { r.leaveStandby(ctx) })
+	}
+	if !r.Definition.ChoosesStandby() {
+		running.Go(func() { r.becomeStandby(ctx) })
 	}
 
 	r.runPolls(ctx)

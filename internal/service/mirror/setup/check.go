@@ -29,9 +29,15 @@ const (
 // Check is the dry run of a new mirror. It says what will be copied, what cannot be, and which rights are missing on either
 // side. It changes nothing.
 func (l Link) Check(ctx context.Context, d *mirrors.Definition, registries Registries) mirrors.Plan {
+	id, f := l.identify(ctx)
+	if f == nil && l.IsNew && !d.ChoosesStandby() {
+		decided := *d
+		decided.Standby, f = l.HasKlammSource(ctx)
+		d = &decided
+	}
+
 	l.Definition = d
 	c := check{Link: l, definition: d, notes: notes{}, items: []mirrors.Item{}}
-	id, f := l.identify(ctx)
 	if f == nil && d.Standby {
 		f = l.checkStandby(ctx)
 	}
@@ -55,7 +61,12 @@ func (l Link) Check(ctx context.Context, d *mirrors.Definition, registries Regis
 	}
 
 	items, schemaNotes := registries.check(ctx)
-	return mirrors.Plan{SourceCluster: id, Items: append(c.items, items...), Notes: append(c.notes, schemaNotes...)}
+	return mirrors.Plan{
+		SourceCluster: id,
+		Standby:       d.Standby,
+		Items:         append(c.items, items...),
+		Notes:         append(c.notes, schemaNotes...),
+	}
 }
 
 // identify returns the source's id, and why no mirror can work between the clusters.

@@ -27,6 +27,8 @@ type Link struct {
 	From, To *client.Client
 	// Definition has the settings that override the originals'. It may be nil.
 	Definition *mirrors.Definition
+	// IsNew says that the mirror does not exist yet, so that Check decides whether it is a standby.
+	IsNew bool
 	// Reversed says that To is the mirror's source.
 	Reversed bool
 	// Keeps says that To has mirror topics, which keep offsets.

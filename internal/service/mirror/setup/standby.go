@@ -13,6 +13,27 @@ import (
 	"github.com/klamm/klamm/internal/service/mirror/cutsource"
 )
 
+// orPlain is the last remedy for a mirror that cannot be a standby.
+const orPlain = "or choose a plain mirror with --standby=false, whose failover can split transactions"
+
+// HasKlammSource reports whether the source is a Klamm cluster that knows mirrors.
+func (l Link) HasKlammSource(ctx context.Context) (bool, *failure.Error) {
+	level, err := mirrors.FeatureLevel(ctx, l.From)
+	if err != nil {
+		return false, failure.Wrap(err, "could not read the features of %s", source)
+	}
+	return level > 0, nil
+}
+
+// CheckConversion returns why a plain mirror cannot become a standby unattended, or nil. Nobody reads a dry run then, so it
+// also needs the rights without which a failover would get stuck.
+func (l Link) CheckConversion(ctx context.Context) *failure.Error {
+	if f := l.checkStandby(ctx); f != nil {
+		return f
+	}
+	return checkStandbySide(ctx, l.To, destination, topicRights(needs[auth.Topic], mirrors.SidePrefix+"TOPIC")...)
+}
+
 // checkStandby returns why the destination cannot be a standby of the source, or nil.
 func (l Link) checkStandby(ctx context.Context) *failure.Error {
 	alter := auth.Right{Operation: auth.Alter, Resource: auth.Cluster, Name: auth.ClusterName}
@@ -37,7 +58,7 @@ func checkStandbySide(ctx context.Context, cl *client.Client, cluster string, ri
 			Code: failure.CodeNotHere,
 			What: fmt.Sprintf("a standby needs Klamm with the feature level %s=%d, which %s lacks",
 				mirroring.Feature, mirroring.StandbyLevel, cluster),
-			Try: "upgrade all its nodes, and run klamm cluster upgrade; or create a plain mirror, without --standby",
+			Try: "upgrade all its nodes, and run klamm cluster upgrade; " + orPlain,
 		}
 	}
 
@@ -53,6 +74,6 @@ func checkStandbySide(ctx context.Context, cl *client.Client, cluster string, ri
 	return &failure.Error{
 		Code: failure.CodeAuth,
 		What: fmt.Sprintf("a standby needs the right %s on %s in %s", lacking[0].Operation, on, cluster),
-		Try:  "grant it to the mirror's user; or create a plain mirror, without --standby",
+		Try:  "grant it to the mirror's user; " + orPlain,
 	}
 }
