@@ -58,7 +58,7 @@ func TestTheStatusNamesTieredTopicsWithArchivedRecords(t *testing.T) {
 	await()
 }
 
-func TestTheStatusNamesLeftOutTopicsUntilSomebodyChooses(t *testing.T) {
+func TestByDefaultAPointLeavesOutOnlyTopicsThatAskForIt(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, newStore(), 1)
 	for _, n := range w.Nodes {
@@ -69,13 +69,7 @@ func TestTheStatusNamesLeftOutTopicsUntilSomebodyChooses(t *testing.T) {
 	w.create("orders", 1)
 	w.create("clicks", 1, points.KeyInclude+"=false")
 	w.create("prices", 1, "cleanup.policy=compact")
-	w.point()
-	if got := w.status().Overlooked; got.Count != 1 || got.First[0] != "orders" {
-		t.Errorf("it names %+v", got)
-	}
-
-	w.set("", points.KeyScope, points.ScopeState)
-	if got := w.status().Overlooked; got.Count != 0 {
-		t.Errorf("with a scope, it names %+v", got)
+	if got := w.point().LeftOut; got != 1 {
+		t.Errorf("it leaves out %d topics", got)
 	}
 }

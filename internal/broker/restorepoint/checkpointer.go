@@ -221,7 +221,6 @@ func (k *checkpointer) attempt(ctx context.Context, o options) error {
 	describe := func(image *metadata.Image) *points.Metadata { return e.describe(image, o.scope, read) }
 
 	m, now := describe(image), newCensus(image, survey, func(r *result) []part { return r.Parts })
-	k.tracker.leavesOut(overlooked(m))
 	wanted := request.point || k.baseline.lacks(m, now, o, e.cfg.Clock.Now())
 	lenient := k.failures > 0 && began.Sub(k.failingSince) >= gapTimeout
 
@@ -256,7 +255,7 @@ func (k *checkpointer) attempt(ctx context.Context, o options) error {
 //
 // A coordinator that is loading cannot tell. That fails the attempt too, until lenient says that a point is overdue.
 func (k *checkpointer) checkInputs(ctx context.Context, c *cut, o options, lenient bool) error {
-	if o.scope != points.ScopeState || len(overlooked(c.metadata)) == 0 {
+	if o.scope != points.ScopeState || !slices.ContainsFunc(c.metadata.Topics, isLeftOutByScope) {
 		return nil
 	}
 
@@ -266,8 +265,8 @@ func (k *checkpointer) checkInputs(ctx context.Context, c *cut, o options, lenie
 		return errors.New("a coordinator has not said which topics its groups read")
 	}
 
-	for i := range c.metadata.Topics {
-		if t := &c.metadata.Topics[i]; t.LeftOut && !overridesScope(t) && read[t.KafkaID] {
+	for _, t := range c.metadata.Topics {
+		if isLeftOutByScope(t) && read[t.KafkaID] {
 			return fmt.Errorf("a group has just begun to read topic %s", t.Name)
 		}
 	}

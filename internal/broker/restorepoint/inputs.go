@@ -14,7 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/points"
 )
 
-// The default scope saves state, and state is useless without the records that its owner has yet to read. So a point also
+// The scope state saves state, and that is useless without the records that its owner has yet to read. So a point also
 // includes the inputs of share groups, stream applications, views and queries. Only their coordinators know those.
 
 // inputsTimeout limits how long a broker asks its coordinators.

@@ -19,7 +19,7 @@ import (
 // ConfigKeys returns the keys of restore points.
 func ConfigKeys() []config.Key {
 	return []config.Key{
-		{Name: points.KeyScope, Scope: config.Broker, Kind: config.String, Default: points.ScopeState, Since: "0.6",
+		{Name: points.KeyScope, Scope: config.Broker, Kind: config.String, Default: points.ScopeAll, Since: "0.6",
 			Update: config.ClusterWide, Check: config.OneOf(points.ScopeState, points.ScopeAll, points.ScopeNone),
 			Doc: "Which topics' records the restore points of a cluster with a store include: all, none, or state for " +
 				"tiered and compacted topics, queues, delay topics and their targets, internal topics, " +
@@ -54,8 +54,6 @@ type options struct {
 	schedule  schedule
 	// pins says that the feature level keeps out releases which ignore pins and the schedule.
 	pins bool
-	// scopeIsChosen says that somebody has set the scope, even if to its default.
-	scopeIsChosen bool
 }
 
 func (e *Engine) options(image *metadata.Image) options {
@@ -70,9 +68,6 @@ func (e *Engine) options(image *metadata.Image) options {
 		},
 		pins: image.Feature(points.Feature) >= points.PinsLevel,
 	}
-
-	_, _, source := keys.Value(config.Broker, points.KeyScope, layers)
-	o.scopeIsChosen = source != config.Default
 
 	anyIncluded := o.scope != points.ScopeNone
 	for resource, values := range image.ConfigResources() {
@@ -205,15 +200,8 @@ func overridesScope(t *points.Topic) bool {
 	return own != "" && own != points.IncludeByScope
 }
 
-// overlooked returns the topics that a point leaves out although they do not ask for that.
-func overlooked(m *points.Metadata) (names []string) {
-	for i := range m.Topics {
-		if t := &m.Topics[i]; t.LeftOut && !overridesScope(t) {
-			names = append(names, t.Name)
-		}
-	}
-	return names
-}
+// isLeftOutByScope reports whether a point leaves a topic out although the topic does not ask for that.
+func isLeftOutByScope(t points.Topic) bool { return t.LeftOut && !overridesScope(&t) }
 
 // partitionsOf returns the partitions of a topic.
 func partitionsOf(t *points.Topic) []points.PartitionID {

@@ -30,8 +30,8 @@ type trackedState struct {
 	warned    bool
 	cleanup   *tiering.Failure
 
-	// archived are the tiered topics with archived objects, and overlooked those that only the scope leaves out.
-	archived, overlooked points.Names
+	// archived are the tiered topics with archived objects.
+	archived points.Names
 
 	// last is the last point that this checkpointer has stored, and emptiedAt the one that began its chain.
 	last      *points.Summary
@@ -88,10 +88,6 @@ func (t *tracker) isCurrent(at time.Time) { t.change(func() { t.currentAt = at }
 
 func (t *tracker) foundArchived(topics []string) {
 	t.change(func() { t.archived = points.NamesOf(topics) })
-}
-
-func (t *tracker) leavesOut(topics []string) {
-	t.change(func() { t.overlooked = points.NamesOf(topics) })
 }
 
 func (t *tracker) uploading(p *points.Progress) { t.change(func() { t.taking = p }) }
@@ -238,9 +234,6 @@ func (t *tracker) status(e *Engine, now time.Time) *points.Status {
 		s.Taking = t.taking
 		s.Cleanup = t.cleanup
 		s.Archived = t.archived
-		if !o.scopeIsChosen {
-			s.Overlooked = t.overlooked
-		}
 		s.UnsavedMs, s.Late = t.unsaved(now).Milliseconds(), t.late(o, now)
 	})
 	return s

@@ -61,10 +61,6 @@ func JudgeBackups(s *points.Status, now time.Time) Result {
 		detail := fmt.Sprintf("below %s=%d, a node of release 0.6 would delete the daily and weekly points",
 			points.Feature, points.PinsLevel)
 		return Result{Backups, StatusWarning, detail + "\n" + newest, "upgrade all nodes, and run klamm cluster upgrade"}
-	case s.Overlooked.Count > 0:
-		detail := "the default scope leaves out the records of " + someTopics(s.Overlooked)
-		return Result{Backups, StatusWarning, detail + "\n" + newest,
-			"klamm cluster config --set " + points.KeyScope + "=all, or =state to keep leaving them out"}
 	}
 	return Result{Backups, statusOK, newest, ""}
 }

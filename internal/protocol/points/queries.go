@@ -99,8 +99,6 @@ type Status struct {
 	Cleanup *tiering.Failure `json:"cleanup_failure,omitempty"`
 	// ScheduleAtRisk says that the feature level allows nodes of release 0.6, which would delete daily and weekly points.
 	ScheduleAtRisk bool `json:"schedule_at_risk,omitempty"`
-	// Overlooked are the topics whose records the points lack only because nobody has chosen a scope.
-	Overlooked Names `json:"overlooked,omitzero"`
 	// Archived are the tiered topics that cannot be restored, because a lifecycle rule has archived their objects.
 	Archived Names `json:"archived,omitzero"`
 

@@ -28,6 +28,8 @@ var obsolete = map[string]string{
 	"event streams_state_lost":            "the application stops instead",
 	"event streams_state_without_offsets": "the application stops instead",
 
+	"json overlooked": "the default scope leaves out no topic",
+
 	"json column":     pullPlansOnly,
 	"json limit":      pullPlansOnly,
 	"json rightExprs": pullPlansOnly,

@@ -7,7 +7,6 @@ image:
 
 # Keys of server.properties, such as num.partitions: 6. They override what the chart sets.
 # For tiered storage, set remote.log.storage.system.enable and the rsm.config keys here, and the credentials in env.
-# With a store, also set klamm.backup.scope: all, so that restore points include all topics.
 config: {}
 configEscaped: false # true if you have escaped the values of every config as in a properties file
 
