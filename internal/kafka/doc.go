@@ -22,5 +22,6 @@
 //   - loss: stops a job instead of letting it write a wrong result, until an operator accepts the loss (loss.go, job.go)
 //   - release: whether the cluster has the feature level of this release, so that a client may store new state (release.go)
 //   - mirrored: which topics are read-only copies, so that a program leaves its work to the source cluster (mirrored.go)
+//   - smallcluster: creates a topic with fewer replicas than it should have, so that it gets the rest later (smallcluster.go)
 //   - ready: lets tests and suites wait until a cluster serves (ready.go)
 package kafka

@@ -36,7 +36,7 @@ func DefaultPolicy() Policy {
 
 // Round is what a Balancer wants done now. It names each partition at most once.
 type Round struct {
-	// Moves replace one replica or change the preferred leader. Only a rebuild may replace several replicas.
+	// Moves replace one replica or change the preferred leader. Only a rebuild may replace several, or add any.
 	Moves         []Move
 	DirMoves      []DirMove
 	Cancellations []Cancellation // never of a client's move
@@ -50,6 +50,8 @@ type Balancer struct {
 	rand *rand.Rand
 	work map[int32]work
 	full map[dirKey]bool
+	// draining are the brokers that were being drained in the last round.
+	draining map[int32]bool
 
 	trends  map[int32]trend
 	planned time.Time // the last round
@@ -75,6 +77,7 @@ func (b *Balancer) Plan(now time.Time, policy Policy, brokers []Broker, parts []
 	cancellations := p.cancellations()
 	p.rebuild()
 	p.drain()
+	p.replenish()
 	p.spread()
 	p.relieve()
 
@@ -103,6 +106,7 @@ func (b *Balancer) recall(p *Plan) {
 	for _, broker := range p.brokers {
 		broker.work = b.work[broker.ID]
 		broker.trend = b.trends[broker.ID]
+		broker.undrained = b.draining[broker.ID] && !broker.Draining
 		if broker.Open() && broker.load[replicaCount] == 0 {
 			broker.work = working // now, because an earlier goal may give it a replica before its turn comes
 			broker.trend.filling = len(p.parts) > 0
@@ -117,7 +121,9 @@ func (b *Balancer) remember(p *Plan) {
 	b.work = map[int32]work{}
 	b.full = map[dirKey]bool{}
 	b.trends = map[int32]trend{}
+	b.draining = map[int32]bool{}
 	for _, broker := range p.brokers {
+		b.draining[broker.ID] = broker.Draining
 		b.work[broker.ID] = broker.work
 		broker.trend.filling = broker.trend.filling && broker.work == working
 		b.trends[broker.ID] = broker.trend
@@ -166,6 +172,12 @@ func (p *Plan) cancellations() (all []Cancellation) {
 
 // hopeless returns why a running move should not continue, or "" if it should.
 func (p *Plan) hopeless(part *partition) string {
+	for _, id := range part.Removing {
+		if p.broker(id).undrained && !part.outOfSync(id) { // otherwise the move replaces a replica that has failed
+			return fmt.Sprintf("node %d is no longer drained", id)
+		}
+	}
+
 	limit := p.rules.MaxDiskLoad
 	if slices.ContainsFunc(part.Removing, func(id int32) bool { return part.lostOn(p.broker(id)) }) {
 		limit = 1

@@ -70,6 +70,7 @@ type Partition struct {
 	OutOfSync []int32 // replicas outside the ISR; all of them if there is no leader
 	Failed    []int32 // the replicas in OutOfSync whose directory has failed
 	MinISR    int     // min.insync.replicas
+	Wanted    int     // how many replicas it gets once there are brokers for them; 0 if it keeps its number
 	Tiered    bool    // its older records are in the store
 
 	Bytes    int64 // of one replica

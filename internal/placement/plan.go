@@ -45,6 +45,8 @@ type broker struct {
 	copies int  // moves that it sends or receives
 	lost   bool // it has been fenced for so long that its replicas are rebuilt
 	work   work
+	// undrained says that its drain was undone since the last round.
+	undrained bool
 
 	trend   trend
 	passing [numLoads]bool // the load is off its share, but has not been for long

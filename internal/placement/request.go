@@ -138,15 +138,21 @@ func (p *Plan) LeadMoved() {
 	for again := true; again; {
 		again = false
 		for _, part := range moved {
-			for _, r := range part.current {
-				leader := part.preferred()
-				if r.broker != leader && part.canLead(r.broker) && gain(part, leader, r.broker, bytesOut, numLoads) > 0 {
-					p.prefer(part, r.broker, nil)
-					again = true
-				}
-			}
+			again = p.leadBetter(part) || again
 		}
 	}
+}
+
+// leadBetter gives a partition another preferred leader if that evens out the brokers, and reports whether it has.
+func (p *Plan) leadBetter(part *partition) (changed bool) {
+	for _, r := range part.current {
+		leader := part.preferred()
+		if r.broker != leader && part.canLead(r.broker) && gain(part, leader, r.broker, bytesOut, numLoads) > 0 {
+			p.prefer(part, r.broker, nil)
+			changed = true
+		}
+	}
+	return changed
 }
 
 // CheckRoom returns an error if the plan copies more to a disk than it can hold.

@@ -38,6 +38,7 @@ func Snapshot(image *metadata.Image, keys *config.Set, layers config.Layers) *ti
 			ID:                storeID(image, t.ID),
 			Partitions:        int32(len(t.Partitions)),
 			ReplicationFactor: int16(team.Copies(t.Partitions[0])),
+			WantedReplicas:    int16(t.Partitions[0].Wanted),
 			Configs:           copying.Backup.Apply(image.Config(metadata.TopicResource, t.Name)),
 		})
 	}

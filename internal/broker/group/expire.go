@@ -148,6 +148,9 @@ func (r *run) expireOffsets(g anyGroup) bool {
 		if unusedSince != -1 {
 			from = unusedSince
 		}
+		if t := r.env.Image.Topic(at.topic); t != nil {
+			from = t.Origin.Aged(from) // nobody could use the offset while its topic was deleted or in the store
+		}
 		if g.subscribes(at.topic) || offsets.unstable(at) ||
 			o.expires >= 0 && now < o.expires || o.expires < 0 && now-from < r.m.o.Retention.Milliseconds() ||
 			jobs.HasCommitted(o.metadata) {

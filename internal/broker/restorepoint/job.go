@@ -37,6 +37,7 @@ func (p *planner) newJob(image *metadata.Image, c *contents, topics []points.Top
 	job := &points.NewJob{
 		Source:         p.plan.Source,
 		Whole:          p.whole(),
+		TakenAt:        c.point.TakenAt.UnixMilli(),
 		NextProducerID: c.point.NextProducerID,
 		LeaderEpoch:    c.point.LeaderEpoch,
 	}
@@ -66,6 +67,7 @@ func (p *planner) newJob(image *metadata.Image, c *contents, topics []points.Top
 			t.Name = cmp.Or(p.As, t.Name)
 		}
 		t.Configs = planned.Configs
+		t.WantedReplicas = max(t.WantedReplicas, t.ReplicationFactor)
 		t.ReplicationFactor = planned.Replicas
 		job.Topics = append(job.Topics, t)
 	}

@@ -171,6 +171,9 @@ func (e *Engine) describe(image *metadata.Image, scope string, read inputs) *poi
 			KafkaID: points.UUID(topic.ID),
 			Policy:  e.cfg.Keys.String(config.Topic, "cleanup.policy", layers),
 			Origin:  topic.Origin.Stored(),
+
+			AwaySince: topic.Origin.DeletedAt,
+			Away:      topic.Origin.Away,
 		}
 		t.LeftOut = !includes(scope, &t, targets[t.Name] || read[t.KafkaID])
 		m.Topics = append(m.Topics, t)

@@ -30,7 +30,7 @@ func drain(a *app.App) *cobra.Command {
 			"--fewer-replicas, the command makes them itself. klamm node undrain ends a drain.",
 	}
 	flags := planning.AddFlags(c)
-	fewer := c.Flags().Bool("fewer-replicas", false, "where no other node is left for a replica, do without it")
+	fewer := c.Flags().Bool("fewer-replicas", false, "where no other node is left for a replica, do without it until there is one")
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteNodes())
 	c.RunE = withNodeID(func(c *cobra.Command, id int32) error {
 		return flags.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
@@ -90,6 +90,8 @@ func undrain(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "undrain ID", Short: "End a drain, and let the node take partitions again", Args: app.Exactly("ID"),
 		Example: "  klamm node undrain 3",
+		Long: "End a drain. Its running moves are canceled, and the node takes partitions again. The balancer brings back\n" +
+			"the replicas that --fewer-replicas has dropped.",
 	}
 	dry := app.DryRunFlag(c)
 	form := app.OutputFlag(c)

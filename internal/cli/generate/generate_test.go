@@ -90,9 +90,10 @@ func TestEachAlertSaysWhatItMeansAndWhichCommandHelps(t *testing.T) {
 
 func TestEachCheckOfHealthHasAnAlertOrAReason(t *testing.T) {
 	reasons := map[string]string{
-		health.Topics:       "it says that the caller cannot describe a topic; the faults behind that have their own alerts",
-		health.SingleCopies: "an operator has chosen one replica, and KlammOfflinePartitions fires when it is lost",
-		health.Leaders:      "uneven leaders cost only speed, and KlammSlowRequests fires when clients notice",
+		health.Topics:          "it says that the caller cannot describe a topic; the faults behind that have their own alerts",
+		health.SingleCopies:    "an operator has chosen one replica, and KlammOfflinePartitions fires when it is lost",
+		health.MissingReplicas: "the balancer adds them by itself, and KlammUnderMinISR fires if a failure comes first",
+		health.Leaders:         "uneven leaders cost only speed, and KlammSlowRequests fires when clients notice",
 		health.Balancer: "a stalled move stops no client; its causes, such as a full disk or a lost node, have " +
 			"their own alerts",
 		health.FeatureLevels: "an operator leaves the levels low on purpose, for as long as a rollback must be possible",

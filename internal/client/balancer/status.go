@@ -29,6 +29,8 @@ type Status struct {
 	Nodes []Node            `json:"nodes"`
 	Moves []balancing.Move  `json:"moves"`
 	Unmet []balancing.Unmet `json:"unmet"`
+	// Shortage is nil unless partitions lack replicas that the cluster has the nodes for.
+	Shortage *balancing.Shortage `json:"shortage,omitempty"`
 }
 
 // Describe returns the balancer's status. A cluster without a balancer is no error.
@@ -83,6 +85,7 @@ func NewStatus(reported balancing.Status) *Status {
 		Nodes:      compare(reported.Nodes),
 		Moves:      append([]balancing.Move{}, reported.Moves...),
 		Unmet:      append([]balancing.Unmet{}, reported.Unmet...),
+		Shortage:   reported.Shortage,
 	}
 	if !reported.PlannedAt.IsZero() {
 		status.PlannedAt = &reported.PlannedAt

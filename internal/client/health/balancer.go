@@ -88,6 +88,35 @@ func (s *Cluster) checkBalancer(now time.Time) []Result {
 	return []Result{result}
 }
 
+// checkShortage reports partitions with fewer replicas than they should have. It returns nothing if there are none.
+func (s *Cluster) checkShortage() []Result {
+	if s.balancer == nil || s.balancer.Shortage == nil {
+		return nil
+	}
+
+	short := s.balancer.Shortage
+	detail := fmt.Sprintf("%s fewer replicas than wanted: %s",
+		humanize.Count(short.Partitions, "partition")+humanize.Pick(short.Partitions, " has", " have"),
+		strings.Join(short.First, ", "))
+	if short.Fragile > 0 {
+		detail += fmt.Sprintf("; one more failure stops writes to %d", short.Fragile)
+	}
+
+	result := Result{MissingReplicas, StatusWarning, detail, "klamm cluster balancer --watch, while it adds them"}
+	switch {
+	case !short.Placeable:
+		result.Try = "start or undrain a node, or add one; or klamm node remove, if the cluster stays smaller"
+	case s.balancer.Paused:
+		result.Try = s.balancer.Remedy()
+	}
+
+	// Without a node for the replicas, the operator is shrinking the cluster, and has to be able to stop the drained node.
+	if short.Fragile > 0 && short.Placeable {
+		result.Status = statusBad
+	}
+	return []Result{result}
+}
+
 // checkFeatures looks for features of Klamm that an upgrade has left off. It returns nothing if there are none.
 func checkFeatures(ctx context.Context, cl *client.Client) []Result {
 	all, err := features.Describe(ctx, cl)

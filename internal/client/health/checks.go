@@ -11,6 +11,7 @@ const (
 	UnderReplicated = "under_replicated_partitions"
 	UnderMinISR     = "under_min_isr_partitions"
 	Topics          = "topics"
+	MissingReplicas = "missing_replicas"
 	SingleCopies    = "single_copies"
 	Leaders         = "leaders"
 	LogDirectories  = "log_dirs"
@@ -42,6 +43,7 @@ var definitions = []Definition{
 	{Name: UnderReplicated, HoldsUpRestart: true, Alerts: []string{"KlammUnderReplicated"}},
 	{Name: UnderMinISR, HoldsUpRestart: true, Alerts: []string{"KlammUnderMinISR"}},
 	{Name: Topics, HoldsUpRestart: true},
+	{Name: MissingReplicas, HoldsUpRestart: true},
 	{Name: SingleCopies},
 	{Name: Leaders},
 	{Name: SlowDisks, HoldsUpRestart: true, Alerts: []string{"KlammSlowDisk"}},

@@ -232,6 +232,7 @@ func (s *Cluster) checks(versions map[int32]Version, minISR map[string]int, dirs
 	}
 	list = append(list, s.checkPartitions(minISR)...)
 	if several {
+		list = append(list, s.checkShortage()...)
 		list = append(list, s.checkCopies(), s.checkLeaders())
 		list = append(list, s.checkSlowDisks()...)
 	}
@@ -343,7 +344,7 @@ func (s *Cluster) troubled(minISR map[string]int) (offline, few, thin []kadm.Par
 	for _, p := range s.partitions() {
 		if p.Leader < 0 {
 			offline = append(offline, p)
-		} else if settings.RefusesAcksAll(p, minISR[p.Topic]) {
+		} else if settings.RefusesAcksAll(p, min(minISR[p.Topic], len(p.ISR)+len(s.outOfSync(p)))) {
 			few = append(few, p)
 		}
 		if s.underReplicated(p) {

@@ -23,7 +23,8 @@ import (
 
 // DrainOptions say how to plan a drain.
 type DrainOptions struct {
-	// FewerReplicas lets a partition do without the replica if no other node is left for it.
+	// FewerReplicas lets a partition do without the replica if no other node is left for it. The balancer adds it
+	// again once there is one.
 	FewerReplicas bool
 	// Throttled says that the caller makes the moves itself, at a rate of its own.
 	Throttled bool
@@ -71,6 +72,11 @@ func PlanDrain(s *reassign.State, id int32, o DrainOptions) (*Drain, error) {
 	plan.LeadMoved()
 
 	d.Moves = plan.Moves()
+	for i, mv := range d.Moves {
+		if len(mv.To) < len(mv.From) {
+			d.Moves[i].Wanted = len(mv.From)
+		}
+	}
 	for _, mv := range s.Moving {
 		if slices.Contains(mv.Removing(), id) {
 			d.Ongoing = append(d.Ongoing, mv)
@@ -114,7 +120,8 @@ func (d *Drain) KeepEmpty(ctx context.Context, cl *client.Client) error {
 	return d.Delegate(ctx, cl)
 }
 
-// Undrain ends a node's drain, and lets it take new replicas again. It tells note what the user should know.
+// Undrain ends a node's drain: it cancels the moves away from the node, and lets it take new replicas again. The balancer then
+// brings back the copies that the drain has dropped. It tells note what the user should know.
 func Undrain(ctx context.Context, cl *client.Client, s *reassign.State, id int32, note func(string)) error {
 	if s.Balancer.Supported {
 		outcome := alterDrain(ctx, cl, s, id, settings.Change{Key: balancing.KeyDrain, Op: kmsg.IncrementalAlterConfigOpDelete})
@@ -129,7 +136,52 @@ func Undrain(ctx context.Context, cl *client.Client, s *reassign.State, id int32
 	if node, _ := s.Balancer.Node(id); node.Cordoned && slices.Contains(s.Fenced, id) {
 		note(fmt.Sprintf("warning: node %d is down, so it stays cordoned; undrain it again once it runs", id))
 	}
-	return cordon(ctx, cl, s, id, settings.Change{Key: reassign.CordonKey, Op: kmsg.IncrementalAlterConfigOpDelete}, note)
+	open := settings.Change{Key: reassign.CordonKey, Op: kmsg.IncrementalAlterConfigOpDelete}
+	if err := cordon(ctx, cl, s, id, open, note); err != nil {
+		return err
+	}
+
+	if b, _ := s.Broker(id); !b.Cordoned && s.Balancer.Supported {
+		return nil // it was not drained, so the moves are somebody else's
+	}
+	return cancelDrainMoves(ctx, cl, s, id, note)
+}
+
+// cancelDrainMoves cancels the moves that take a healthy replica from a node. The others replace a replica that has failed.
+func cancelDrainMoves(ctx context.Context, cl *client.Client, s *reassign.State, id int32, note func(string)) error {
+	// The balancer may have begun more since the state was read.
+	all, err := reassign.List(ctx, cl, nil)
+	if err != nil {
+		return err
+	}
+
+	var leaving []reassign.Moving
+	var others bool
+	for _, mv := range all {
+		if slices.Contains(mv.Removing, id) && slices.Contains(s.Topics[mv.Topic].Partitions[mv.Partition].ISR, id) {
+			leaving = append(leaving, mv)
+		} else {
+			others = true
+		}
+	}
+
+	canceled, fails, err := reassign.Cancel(ctx, cl, leaving)
+	if err != nil {
+		return err
+	}
+	if len(canceled) > 0 {
+		note(fmt.Sprintf("canceled the moves of %s away from node %d", humanize.Count(len(canceled), "partition"), id))
+	}
+	if len(fails) > 0 {
+		return fails[0]
+	}
+	if others || len(leaving) == 0 {
+		return nil // the limits of --throttle are also those of the other moves
+	}
+
+	return reassign.Release(ctx, cl, client.Map(leaving, func(mv reassign.Moving) placement.Move {
+		return placement.Move{Topic: mv.Topic, ID: mv.Partition, From: mv.Removing, To: mv.To}
+	}))
 }
 
 // alterDrain changes a node's balancing.KeyDrain. Unlike other keys of a node, any broker accepts it.

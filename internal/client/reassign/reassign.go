@@ -20,6 +20,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/placement"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 // patience limits requests to every broker, so that one that does not answer does not delay the others.
@@ -101,11 +102,7 @@ func Describe(moves []placement.Move) []Planned {
 func Start(ctx context.Context, cl *client.Client, moves []placement.Move) (started []placement.Move, fails []*failure.Error) {
 	const atOnce = 1000
 	for part := range slices.Chunk(moves, atOnce) {
-		req := kadm.AlterPartitionAssignmentsReq{}
-		for _, mv := range part {
-			req.Assign(mv.Topic, mv.ID, mv.To)
-		}
-		resp, err := cl.Admin.AlterPartitionAssignments(ctx, req)
+		resp, err := requestMoves(ctx, cl, part)
 		if err != nil {
 			return started, append(fails, failure.Wrap(err, "could not move %s", humanize.Count(len(moves)-len(started), "partition")))
 		}
@@ -118,6 +115,41 @@ func Start(ctx context.Context, cl *client.Client, moves []placement.Move) (star
 		}
 	}
 	return started, fails
+}
+
+// requestMoves sends one request itself, because kadm cannot add the field for Move.Wanted.
+func requestMoves(
+	ctx context.Context, cl *client.Client, moves []placement.Move,
+) (kadm.AlterPartitionAssignmentsResponses, error) {
+	byTopic := map[string][]kmsg.AlterPartitionAssignmentsRequestTopicPartition{}
+	for _, mv := range moves {
+		p := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: mv.ID, Replicas: mv.To}
+		if mv.Wanted > 0 {
+			p.UnknownTags.Set(tagged.Wanted, tagged.WantedValue(mv.Wanted))
+		}
+		byTopic[mv.Topic] = append(byTopic[mv.Topic], p)
+	}
+
+	request := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	for topic, partitions := range byTopic {
+		request.Topics = append(request.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: topic, Partitions: partitions})
+	}
+	response, err := client.Checked(request.RequestWith(ctx, cl))
+	if err != nil {
+		return nil, err
+	}
+
+	results := kadm.AlterPartitionAssignmentsResponses{}
+	for _, t := range response.Topics {
+		results[t.Topic] = map[int32]kadm.AlterPartitionAssignmentsResponse{}
+		for _, p := range t.Partitions {
+			results[t.Topic][p.Partition] = kadm.AlterPartitionAssignmentsResponse{
+				Err:        kerr.ErrorForCode(p.ErrorCode),
+				ErrMessage: client.Deref(p.ErrorMessage),
+			}
+		}
+	}
+	return results, nil
 }
 
 // Cancel cancels moves, so that the partitions keep the replicas that they had. It returns those that were canceled, and a

@@ -37,8 +37,8 @@ type Change struct {
 
 	// Partitions is what a topic should have, and OldPartitions what it has. They are equal if the number stays.
 	Partitions, OldPartitions int32
-	// Replicas is the replication factor of a new topic.
-	Replicas int16
+	// Replicas is the replication factor of a new topic, and WantedReplicas is as in a Topic.
+	Replicas, WantedReplicas int16
 	// Target is the topic that a delay topic needs first. It is empty for other topics.
 	Target string
 
@@ -106,6 +106,7 @@ func (c *comparison) topic(name string, want Topic, topics map[string]Topic) {
 	case !exists:
 		change.Action = Create
 		change.Replicas = want.Replicas
+		change.WantedReplicas = want.WantedReplicas
 	case want.Partitions < 0:
 		change.Partitions = have.Partitions
 	}

@@ -132,7 +132,7 @@ func TestAnotherClusterGetsNoLocalKeys(t *testing.T) {
 
 	suited := from.For(&reconcile.State{BrokerCount: 2})
 	got := strings.TrimSpace(fmt.Sprintln(suited.Topics["a"], suited.Quotas[0].Values()))
-	if got != "{1 2 retention.ms=1} "+team.KeyStorage+"=2" {
+	if got != "{1 2 3 retention.ms=1} "+team.KeyStorage+"=2" {
 		t.Error(got)
 	}
 }

@@ -44,6 +44,8 @@ type Topic struct {
 	Partitions int32
 	// Replicas applies only to a new topic. It may be -1 for the brokers' default.
 	Replicas int16
+	// WantedReplicas is the original's number of replicas, if the cluster has too few brokers for those. Otherwise it is 0.
+	WantedReplicas int16
 	// Configs are the keys that the topic itself sets.
 	Configs Values
 }
@@ -128,7 +130,10 @@ func (s *State) For(other *State) Settings {
 
 	for name, t := range s.Topics {
 		t.Configs = copying.Cluster.Apply(t.Configs)
-		t.Replicas = int16(min(int(t.Replicas), other.BrokerCount))
+		if int(t.Replicas) > other.BrokerCount {
+			t.WantedReplicas = t.Replicas
+			t.Replicas = int16(other.BrokerCount)
+		}
 		if s.BrokerCount == 1 {
 			t.Replicas = -1 // there was no choice, so the other cluster has one
 		}

@@ -80,7 +80,12 @@ func (a applier) create(ctx context.Context, batch []*Result) {
 
 	byName := map[string]*Result{}
 	for _, r := range batch {
-		spec := topics.Spec{Partitions: r.Partitions, Replicas: r.Replicas, Configs: map[string]*string{}}
+		spec := topics.Spec{
+			Partitions:     r.Partitions,
+			Replicas:       r.Replicas,
+			WantedReplicas: r.WantedReplicas,
+			Configs:        map[string]*string{},
+		}
 		for key, value := range r.Set {
 			spec.Configs[key] = &value
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/smallcluster"
 	"github.com/klamm/klamm/internal/protocol/points"
 )
 
@@ -290,18 +291,15 @@ func createTopic(ctx context.Context, cl *client.Client) error {
 		points.KeyInclude:        new("false"), // for brokers of 0.6, which do not know the topic
 	}
 
-	factor := int16(replicas)
 	for {
-		_, err := cl.Admin.CreateTopic(ctx, 1, factor, configs, Topic)
+		_, err := cl.Admin.CreateTopic(ctx, 1, replicas, configs, Topic)
+		if errors.Is(err, kerr.InvalidReplicationFactor) {
+			err = smallcluster.CreateTopic(ctx, cl.Client, 1, replicas, configs, Topic)
+		}
+
 		switch {
 		case errors.Is(err, kerr.TopicAlreadyExists):
 			return nil
-		case errors.Is(err, kerr.InvalidReplicationFactor) && factor > 1:
-			brokers, err := cl.Admin.ListBrokers(ctx)
-			if err != nil {
-				return err
-			}
-			factor = int16(max(min(int(factor)-1, len(brokers)), 1))
 		case errors.Is(err, kerr.InvalidConfig) && configs[points.KeyInclude] != nil: // Apache Kafka lacks that key
 			delete(configs, points.KeyInclude)
 		default:

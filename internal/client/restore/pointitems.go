@@ -97,7 +97,7 @@ func (p *pointRestore) expiryOf(t tiering.Topic, extent tiers.Extent) string {
 		return ""
 	}
 
-	expiry := p.expiry(extent, p.retentionOf(t.Configs))
+	expiry := expiryAt(p.plan.Point.TakenAt.UnixMilli(), extent, p.retentionOf(t.Configs))
 	if expiry == "" || p.topic == "" && slices.Contains(policies, "compact") { // --set does not apply to it
 		return expiry
 	}

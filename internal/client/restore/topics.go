@@ -93,6 +93,9 @@ func (r *restoration) createTopic(ctx context.Context, t tiering.StoredTopic) {
 		Partitions: t.Partitions,
 		Replicas:   int16(min(int(t.ReplicationFactor), r.brokers)),
 		Configs:    map[string]*string{},
+
+		WantedReplicas: max(t.WantedReplicas, t.ReplicationFactor),
+		StoredAt:       storedAt(t.Stored),
 	}
 	for key, value := range configs {
 		spec.Configs[key] = &value
@@ -114,6 +117,14 @@ func (r *restoration) createTopic(ctx context.Context, t tiering.StoredTopic) {
 	created.damaged = len(losses) > 0
 	r.targets[t.ID] = created
 	r.describeTopic(t, spec, retention, losses)
+}
+
+// storedAt returns when the store last got any of a topic's partitions, in ms since 1970, or 0.
+func storedAt(partitions []tiering.StoredPartition) (ms int64) {
+	for _, p := range partitions {
+		ms = max(ms, p.WrittenAt)
+	}
+	return ms
 }
 
 // sourceOf returns the home that a topic of this cluster was restored from. It is empty for any other name.
@@ -239,7 +250,7 @@ func (r *restoration) describeTopic(
 	if lacking := int(t.Partitions) - len(t.Stored); lacking > 0 {
 		details = append(details, "the store has no manifest of "+humanize.Count(lacking, "partition"))
 	}
-	if expiry := r.expiry(extent, retention); expiry != "" {
+	if expiry := expiryAt(spec.StoredAt, extent, retention); expiry != "" {
 		details = append(details, expiry+keepRecords)
 	}
 	details = append(details, r.describeDefaults(t, spec)...)
@@ -270,12 +281,12 @@ func shapeOf(t tiering.Topic, replicas int16) string {
 	return shape
 }
 
-// keepRecords follows the text of expiry.
+// keepRecords follows the text of expiryAt.
 const keepRecords = " (--set retention.ms=-1 keeps them)"
 
-// expiry says which records retention deletes at once, or returns "".
-func (r *restoration) expiry(extent tiers.Extent, retention time.Duration) string {
-	cutoff := r.cl.Now().Add(-retention).UnixMilli()
+// expiryAt says which records retention deletes at once, or returns "". They have the age that they had when they were stored.
+func expiryAt(storedAt int64, extent tiers.Extent, retention time.Duration) string {
+	cutoff := storedAt - retention.Milliseconds()
 	if retention < 0 || extent.Records == 0 || extent.First < 0 || extent.First >= cutoff {
 		return ""
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/kafka/mirrored"
 	"github.com/klamm/klamm/internal/kafka/produce"
+	"github.com/klamm/klamm/internal/kafka/smallcluster"
 )
 
 // transactionTimeout limits one write.
@@ -135,11 +136,7 @@ func createTopic(ctx context.Context, cl *client.Client, o Options) error {
 
 	_, err := cl.Admin.CreateTopic(ctx, 1, o.ReplicationFactor, configs, o.Topic)
 	if errors.Is(err, kerr.InvalidReplicationFactor) {
-		brokers, listErr := cl.Admin.ListBrokers(ctx)
-		if listErr != nil {
-			return listErr
-		}
-		_, err = cl.Admin.CreateTopic(ctx, 1, min(o.ReplicationFactor, int16(len(brokers))), configs, o.Topic)
+		err = smallcluster.CreateTopic(ctx, cl.Client, 1, o.ReplicationFactor, configs, o.Topic)
 	}
 	if errors.Is(err, kerr.InvalidReplicationFactor) {
 		// Not wrapped, because this one passes: the next attempt counts the brokers again.

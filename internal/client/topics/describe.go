@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -23,6 +24,7 @@ import (
 	"github.com/klamm/klamm/internal/client/tiers"
 	"github.com/klamm/klamm/internal/kafka/mirrored"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 // Description describes a topic in detail.
@@ -327,6 +329,10 @@ type Spec struct {
 	Replicas   int16 // -1 for the broker's default
 	Assign     [][]int32
 	Configs    map[string]*string
+	// WantedReplicas is how many replicas Klamm gives the topic once it has the brokers, if that is more than Replicas.
+	WantedReplicas int16
+	// StoredAt is when the store got the last records of a topic that is restored, in ms since 1970, or 0. They have not aged since.
+	StoredAt int64
 }
 
 // Request returns the request that creates topics like this.
@@ -348,6 +354,12 @@ func (n Spec) Request(names ...string) *kmsg.CreateTopicsRequest {
 			kv := kmsg.NewCreateTopicsRequestTopicConfig()
 			kv.Name, kv.Value = k, n.Configs[k]
 			t.Configs = append(t.Configs, kv)
+		}
+		if n.WantedReplicas > max(0, n.Replicas) {
+			t.UnknownTags.Set(tagged.Wanted, tagged.WantedValue(int(n.WantedReplicas)))
+		}
+		if n.StoredAt > 0 {
+			t.UnknownTags.Set(tagged.StoredAt, binary.BigEndian.AppendUint64(nil, uint64(n.StoredAt)))
 		}
 		req.Topics = append(req.Topics, t)
 	}

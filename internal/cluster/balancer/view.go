@@ -127,7 +127,7 @@ func (m *Machine) describeBroker(now time.Time, s *controller.Survey, b *metadat
 
 func describePartition(p *metadata.Partition, load *partitionLoad) placement.Partition {
 	out := placement.Partition{
-		Replicas: p.Replicas, Adding: p.Adding, Removing: p.Removing, Leader: p.Leader,
+		Replicas: p.Replicas, Adding: p.Adding, Removing: p.Removing, Leader: p.Leader, Wanted: int(p.Wanted),
 		Bytes: load.bytes, BytesIn: int64(load.in),
 		// The growth of an internal topic counts as a client's move, so that the balancer leaves it alone.
 		ByClient: p.PlacedBy == metadata.PlacedByClient || p.Moving() && p.PlacedBy != metadata.PlacedByBalancer,

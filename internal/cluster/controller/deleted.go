@@ -133,6 +133,9 @@ func (c *creation) restore(t *wire.CreateTopicsRequestCreatableTopic, from strin
 			return err
 		}
 		p.TopicId, p.PartitionId, p.LeaderEpoch = id, int32(n), epoch
+
+		was := &old.Partitions[n] // some of its brokers may have been removed since
+		noteWanted(c.img, p, max(int(was.Wanted), len(was.Replicas)-max(len(was.Adding), len(was.Removing))))
 		recs = append(recs, p)
 	}
 	recs = append(recs, inheritTiers(c.img, old, id)...)

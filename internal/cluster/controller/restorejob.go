@@ -61,10 +61,12 @@ func (b *backupChange) beginJob(asked *points.NewJob, broker int32, brokerEpoch 
 		left: math.MaxInt32, folded: map[string]string{}, placer: newPlacer(img, b.env.Rand),
 	}
 	for i := range asked.Topics {
+		first := len(c.recs)
 		id, err := create(c, &asked.Topics[i])
 		if err != nil {
 			return err
 		}
+		b.markRestored(c.recs[first:], asked, &asked.Topics[i])
 		job.Topics[points.UUID(id)] = asked.Topics[i].KafkaID
 	}
 
@@ -87,6 +89,29 @@ func (b *backupChange) beginJob(asked *points.NewJob, broker int32, brokerEpoch 
 	// The state grows while the job runs, and a refusal then would leave the topics unusable.
 	_, err := b.img.Admit(b.img.ChangeBackup(withAllLoaded(b.img, &b.next)))
 	return err
+}
+
+// markRestored adds to the records of a new topic for how long it was in the store, and how many replicas it should have.
+func (b *backupChange) markRestored(recs []metadata.Record, asked *points.NewJob, t *points.Topic) {
+	origin := metadata.OriginFrom(t.Origin)
+	if t.Away > 0 {
+		origin.DeletedAt, origin.Away = t.AwaySince, t.Away
+	}
+	if !asked.Whole { // a copy has a new id, and takes nothing over from the earlier ones
+		origin = metadata.Origin{DeletedAt: origin.DeletedAt, Away: origin.Away}
+	}
+	if asked.TakenAt > 0 {
+		origin = origin.FromStore(asked.TakenAt, b.env.Now.UnixMilli())
+	}
+
+	for i, r := range recs {
+		switch r := r.(type) {
+		case *wire.TopicRecord:
+			recs[i] = metadata.RestoredTopic(r.Name, r.TopicId, origin)
+		case *wire.PartitionRecord:
+			noteWanted(b.img, r, int(t.WantedReplicas))
+		}
+	}
 }
 
 // withAllLoaded returns a state as large as it gets by the end of its job, if it has one.
@@ -228,12 +253,12 @@ func (b *backupChange) restoreGroupConfigs(group string, values map[string]strin
 
 // createAsItWas creates a topic with its old id, which offsets, share state and streams' commits contain.
 func (b *backupChange) createAsItWas(c *creation, t *points.Topic) (wire.UUID, error) {
-	return b.createUnchecked(c, t, wire.UUID(t.KafkaID), metadata.OriginFrom(t.Origin))
+	return b.createUnchecked(c, t, wire.UUID(t.KafkaID))
 }
 
 // createUnchecked creates a topic that was valid in its cluster, so that limits and defaults which have changed since must
 // not refuse it.
-func (b *backupChange) createUnchecked(c *creation, t *points.Topic, id wire.UUID, origin metadata.Origin) (wire.UUID, error) {
+func (b *backupChange) createUnchecked(c *creation, t *points.Topic, id wire.UUID) (wire.UUID, error) {
 	if err := ValidateTopicName(t.Name); err != nil {
 		return id, err
 	}
@@ -248,7 +273,7 @@ func (b *backupChange) createUnchecked(c *creation, t *points.Topic, id wire.UUI
 		return id, err
 	}
 
-	c.recs = append(c.recs, metadata.RestoredTopic(t.Name, id, origin))
+	c.recs = append(c.recs, &wire.TopicRecord{Name: t.Name, TopicId: id})
 	resource := metadata.ConfigResource{Type: metadata.TopicResource, Name: t.Name}
 	c.recs = append(c.recs, metadata.ConfigRecords(resource, t.Configs)...)
 	for i := range parts {
@@ -268,7 +293,7 @@ func (b *backupChange) createCopy(c *creation, t *points.Topic) (wire.UUID, erro
 		if err := checkQueueFeature(c.img, t.Configs); err != nil {
 			return wire.UUID{}, err
 		}
-		return b.createUnchecked(c, t, c.unusedID(), metadata.Origin{})
+		return b.createUnchecked(c, t, c.unusedID())
 	}
 
 	asked := &wire.CreateTopicsRequestCreatableTopic{

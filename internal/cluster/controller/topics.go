@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"encoding/binary"
 	"maps"
 	"slices"
 	"strings"
@@ -152,9 +153,10 @@ func (c *creation) create(t *wire.CreateTopicsRequestCreatableTopic, result *wir
 		values[minInsyncReplicas] = safeInsync
 	}
 	recs := make([]metadata.Record, 0, 1+len(values)+len(parts))
-	recs = append(recs, &wire.TopicRecord{Name: t.Name, TopicId: id})
+	recs = append(recs, metadata.RestoredTopic(t.Name, id, c.origin(t, values)))
 	recs = append(recs, metadata.ConfigRecords(metadata.ConfigResource{Type: metadata.TopicResource, Name: t.Name}, values)...)
 	for i := range parts {
+		noteWanted(c.img, &parts[i], c.env.wantedByRequest(t))
 		recs = append(recs, &parts[i])
 	}
 	c.left -= len(parts)
@@ -163,6 +165,17 @@ func (c *creation) create(t *wire.CreateTopicsRequestCreatableTopic, result *wir
 	result.NumPartitions, result.ReplicationFactor = int32(len(parts)), int16(len(parts[0].Replicas))
 	result.Configs = c.effective(values)
 	return nil
+}
+
+// origin returns the origin of a new topic, which has one only if it adopts records in the store.
+func (c *creation) origin(t *wire.CreateTopicsRequestCreatableTopic, configs map[string]string) metadata.Origin {
+	data, _ := t.Tags.Field(tagged.StoredAt)
+	if len(data) != 8 || configs[tiering.KeyRestoreFrom] == "" {
+		return metadata.Origin{}
+	}
+
+	storedAt := max(0, int64(binary.BigEndian.Uint64(data)))
+	return metadata.Origin{}.FromStore(storedAt, c.env.Now.UnixMilli())
 }
 
 // created adds the records of a topic.
@@ -530,6 +543,7 @@ func createPartitions(req *wire.CreatePartitionsRequest, by Asker) Decision {
 			}
 			left -= len(parts)
 			for i := range parts {
+				noteWanted(img, &parts[i], int(img.Topic(t.Name).Partitions[0].Wanted))
 				recs = append(recs, &parts[i])
 			}
 			resp.Results = append(resp.Results, wire.CreatePartitionsResponseCreatePartitionsTopicResult{Name: t.Name, ErrorCode: int16(code.Of(err)), ErrorMessage: code.Message(err)})

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/kafka/release"
+	"github.com/klamm/klamm/internal/kafka/smallcluster"
 	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/record"
 )
@@ -73,14 +74,8 @@ func write(ctx context.Context, cl *kgo.Client, changes []change) error {
 }
 
 func create(ctx context.Context, cl *kgo.Client) error {
-	admin := kadm.NewClient(cl)
-	cluster, err := admin.BrokerMetadata(ctx)
-	if err != nil {
-		return err
-	}
-
-	replicas := int16(min(len(cluster.Brokers), maxReplicas))
-	if _, err = admin.CreateTopic(ctx, 1, replicas, topicConfigs, TopicName); errors.Is(err, kerr.TopicAlreadyExists) {
+	err := smallcluster.CreateTopic(ctx, cl, 1, maxReplicas, topicConfigs, TopicName)
+	if errors.Is(err, kerr.TopicAlreadyExists) {
 		return nil
 	}
 	return err

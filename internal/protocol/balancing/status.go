@@ -29,6 +29,20 @@ type Status struct {
 	Nodes []Node  `json:"nodes"`
 	Moves []Move  `json:"moves"` // the balancer's own
 	Unmet []Unmet `json:"unmet"`
+
+	// Shortage is nil unless partitions have fewer replicas than they should, although the cluster has the nodes for more.
+	Shortage *Shortage `json:"shortage,omitempty"`
+}
+
+// Shortage describes the partitions that lack replicas.
+type Shortage struct {
+	Partitions int `json:"partitions"`
+	// First names a few of them, as topic/partition.
+	First []string `json:"first"`
+	// Fragile counts those with several replicas that refuse writes with acks=all as soon as one fails.
+	Fragile int `json:"fragile"`
+	// Placeable says that a node takes some of the replicas. Otherwise all that could are down, cordoned or drained.
+	Placeable bool `json:"placeable"`
 }
 
 // Node is a broker with its loads. They count what it holds now, with the replicas that are still being copied.

@@ -32,12 +32,13 @@ type Deletion struct {
 	By string
 }
 
-// Origin says which deleted topic a restored one was.
+// Origin says which deleted topic a restored one was, and for how long its records were deleted or in the store.
 type Origin struct {
-	ID wire.UUID // zero if the topic was not restored
+	ID wire.UUID // zero unless the topic was deleted and restored
 	// Epoch is the first leader epoch since then, of all partitions.
 	Epoch int32
-	// DeletedAt is when the topic was deleted, in ms since 1970, and Away for how many ms it was, all times together.
+	// DeletedAt is when the topic was last deleted or stored, in ms since 1970. Away is for how many ms no cluster served it,
+	// all times together.
 	DeletedAt, Away int64
 	// Earlier are the ids that the deleted topic had before, if it had been restored itself; the last one comes first.
 	Earlier []wire.UUID
@@ -50,6 +51,21 @@ const mostEarlier = 15
 func (d *DeletedTopic) From(epoch int32, now int64) Origin {
 	earlier := d.Origin.IDs()
 	return Origin{ID: d.ID, Epoch: epoch, DeletedAt: d.At, Away: d.Origin.Away + max(0, now-d.At), Earlier: earlier[:min(len(earlier), mostEarlier)]}
+}
+
+// FromStore returns the origin of a topic that was stored with this one, and is restored now. Both times are in ms since 1970.
+func (o Origin) FromStore(storedAt, now int64) Origin {
+	o.DeletedAt = storedAt
+	o.Away += max(0, now-storedAt)
+	return o
+}
+
+// Aged returns the time from which something in the topic ages, if it was written at ms. The time away does not count.
+func (o *Origin) Aged(ms int64) int64 {
+	if ms <= o.DeletedAt {
+		return ms + o.Away
+	}
+	return ms
 }
 
 // IDs returns all ids that a restored topic had before, the last one first. A broker or a coordinator that has missed some of
@@ -86,10 +102,10 @@ func KeepDeleted(id wire.UUID, d Deletion) *wire.RemoveTopicRecord {
 	return &wire.RemoveTopicRecord{TopicId: id, Tags: wire.OneTag(tagged.Deletion, append(b, d.By...))}
 }
 
-// RestoredTopic returns the record that creates a topic which has the logs of a deleted one.
+// RestoredTopic returns the record that creates a topic with its origin.
 func RestoredTopic(name string, id wire.UUID, from Origin) *wire.TopicRecord {
 	r := &wire.TopicRecord{Name: name, TopicId: id}
-	if !from.ID.IsZero() {
+	if !from.ID.IsZero() || from.Away > 0 {
 		b := binary.BigEndian.AppendUint32(slices.Clone(from.ID[:]), uint32(from.Epoch))
 		b = binary.BigEndian.AppendUint64(b, uint64(from.DeletedAt))
 		b = binary.BigEndian.AppendUint64(b, uint64(from.Away))

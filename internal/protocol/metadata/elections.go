@@ -44,6 +44,9 @@ func (p *Partition) tags() *wire.Tags {
 	if p.Truncations != "" {
 		fields = append(fields, p.Truncations.Tags().Fields...)
 	}
+	if p.Wanted != 0 {
+		fields = append(fields, wantedField(int(p.Wanted)))
+	}
 	if fields == nil {
 		return nil
 	}
@@ -60,5 +63,8 @@ func (p *Partition) readTags(tags *wire.Tags) {
 	}
 	if data, _ := tags.Field(tagged.Placed); len(data) == 5 {
 		p.PlacedAt, p.PlacedBy = binary.BigEndian.Uint32(data), Placer(data[4])
+	}
+	if wanted, ok := WantedIn(tags); ok {
+		p.Wanted = uint8(wanted)
 	}
 }

@@ -57,7 +57,7 @@ type Topic struct {
 	Name       string
 	ID         wire.UUID
 	Partitions []Partition // the index is the partition's number
-	Origin     Origin      // the deleted topic that it was restored from
+	Origin     Origin      // where it was restored from
 }
 
 // Partition is the state of a partition, as the controller decides it.
@@ -73,6 +73,8 @@ type Partition struct {
 	PlacedBy       Placer
 	RecoveryState  int8 // Recovered, or Recovering after an unclean election
 	Handover       bool // the leader is about to be replaced, and lets its followers catch up first
+	// Wanted is how many replicas the partition gets once there are brokers for them. It is 0 if those that it has were chosen.
+	Wanted uint8
 }
 
 // Placement says which brokers have a partition, and which of them are in sync. Partitions with equal lists
@@ -376,7 +378,8 @@ func (p *Placement) Equal(q *Placement) bool {
 func (p Partition) Equal(q Partition) bool {
 	return p.Leader == q.Leader && p.LeaderEpoch == q.LeaderEpoch && p.PartitionEpoch == q.PartitionEpoch &&
 		p.UncleanEpoch == q.UncleanEpoch && p.Handover == q.Handover && p.RecoveryState == q.RecoveryState &&
-		p.PlacedAt == q.PlacedAt && p.PlacedBy == q.PlacedBy && p.Truncations == q.Truncations && p.Placement.Equal(q.Placement)
+		p.PlacedAt == q.PlacedAt && p.PlacedBy == q.PlacedBy && p.Wanted == q.Wanted &&
+		p.Truncations == q.Truncations && p.Placement.Equal(q.Placement)
 }
 
 // allSupport reports whether all brokers and controllers have registered with a feature, up to that level at least.

@@ -31,5 +31,26 @@ func placedField(by Placer, at uint32) wire.Tag {
 	return wire.Tag{ID: tagged.Placed, Data: append(binary.BigEndian.AppendUint32(nil, at), byte(by))}
 }
 
+// WithWanted returns the tagged fields of a record, with one more that sets Partition.Wanted.
+func WithWanted(tags *wire.Tags, replicas int) *wire.Tags {
+	if tags == nil {
+		tags = new(wire.Tags)
+	}
+	tags.Fields = append(tags.Fields, wantedField(replicas))
+	return tags
+}
+
+func wantedField(replicas int) wire.Tag {
+	return wire.Tag{ID: tagged.Wanted, Data: tagged.WantedValue(replicas)}
+}
+
+// WantedIn returns the number of replicas in the field tagged.Wanted of a record or a request.
+func WantedIn(tags *wire.Tags) (replicas int, ok bool) {
+	if data, _ := tags.Field(tagged.Wanted); len(data) == 1 {
+		return int(data[0]), true
+	}
+	return 0, false
+}
+
 // Moving reports whether a reassignment of the partition is running.
 func (p *Placement) Moving() bool { return len(p.Adding)+len(p.Removing) > 0 }

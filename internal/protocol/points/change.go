@@ -39,6 +39,8 @@ type NewJob struct {
 	Replace []UUID `json:"replace,omitempty"`
 	// Topics have their new names, configurations and replication factors.
 	Topics []Topic `json:"topics"`
+	// TakenAt is the point's instant in ms since 1970. Its records have not aged since.
+	TakenAt int64 `json:"taken_at,omitempty"`
 	// NextProducerID and LeaderEpoch are the point's.
 	NextProducerID int64 `json:"next_producer_id"`
 	LeaderEpoch    int32 `json:"leader_epoch"`

@@ -56,6 +56,10 @@ type Topic struct {
 	LeftOut bool `json:"left_out,omitempty"`
 	// Origin is nil unless the topic was deleted and brought back. Offsets and share state may have its earlier ids.
 	Origin *Origin `json:"origin,omitempty"`
+	// AwaySince and Away are DeletedAt and Away of its metadata.Origin. A topic that came from the store has them without earlier
+	// ids, and release 0.7 refuses such an Origin.
+	AwaySince int64 `json:"away_since,omitempty"`
+	Away      int64 `json:"away,omitempty"`
 }
 
 // Origin is a metadata.Origin.

@@ -24,6 +24,7 @@ const (
 	Backup       = 0x6b7a // the whole state of restore points
 	BackupPart   = 0x6b7b // a part of a change to that state
 	Truncations  = 0x6b7c // where failovers have truncated the partition
+	Wanted       = 0x6b80 // how many replicas the partition gets once there are brokers for them; clients send it too
 )
 
 // Fields in the messages between nodes.
@@ -61,6 +62,7 @@ const (
 	Services      = 0x6b73 // the health of the services in the broker's process
 	Saturation    = 0x6b7e // the log directories whose disks limit producers
 	RestoreFrom   = 0x6b72 // the deleted topic to restore, instead of creating a new one
+	StoredAt      = 0x6b61 // when the store got the last records of the topic that is restored; it has no answer
 	Restorable    = 0x6b73 // until when deleted topics can be restored; "now" deletes them for good
 	Teams         = 0x6b74 // the status of one team or of all, instead of quotas
 	StuckGroups   = 0x6b73 // which of the broker's groups are stuck, instead of the list
@@ -113,6 +115,8 @@ var fields = []Field{
 	{"PartitionRecord", Handover, "bool", 1},
 	{"PartitionRecord", Placed, "uint32 seconds, metadata.Placer", 5},
 	{"PartitionRecord", Truncations, "metadata.Truncations", MaxPortableBytes},
+	{"PartitionRecord", Wanted, "uint8", 1},
+	{"PartitionChangeRecord", Wanted, "uint8", 1},
 	{"PartitionChangeRecord", Handover, "bool", 1},
 	{"PartitionChangeRecord", Placed, "uint32 seconds, metadata.Placer", 5},
 	{"NoOpRecord", Forgotten, "topic ids", MaxPortableBytes},
@@ -152,6 +156,9 @@ var fields = []Field{
 	{"MetadataResponse", Identity, "JSON of auth.Identity", Unlimited},
 	{"MetadataResponse", Incarnation, "JSON of points.History", MaxPortableBytes},
 	{"CreateTopicsRequest", RestoreFrom, "NAME or NAME/ID", MaxPortableBytes},
+	{"CreateTopicsRequest", StoredAt, "int64 ms since 1970", 8},
+	{"CreateTopicsRequest", Wanted, "uint8", 1},
+	{"AlterPartitionReassignmentsRequest", Wanted, "uint8", 1},
 	{"DeleteTopicsRequest", Restorable, `empty, or "now"`, 3},
 	{"DeleteTopicsResponse", Restorable, "int64 ms since 1970, or 0", 8},
 	{"DescribeProducersRequest", OnlyOpen, "empty", 0},
@@ -208,6 +215,9 @@ func Fits(message string, id uint32, size int) bool {
 	}
 	return false
 }
+
+// WantedValue returns the value of the field Wanted for a number of replicas.
+func WantedValue(replicas int) []byte { return []byte{byte(min(replicas, math.MaxUint8))} }
 
 // CheckQuery returns an error if brokers would close the connection of a client that sends this query.
 func CheckQuery(query []byte) error {

@@ -40,6 +40,8 @@ type Topic struct {
 	Partitions        int32             `json:"partitions"`
 	ReplicationFactor int16             `json:"replication_factor"`
 	Configs           map[string]string `json:"configs,omitempty"` // its own, without the keys of a restore
+	// WantedReplicas is how many replicas it gets once there are brokers for them, or 0 if it keeps its number.
+	WantedReplicas int16 `json:"wanted_replicas,omitempty"`
 }
 
 // Retention has the defaults that decide which records a topic accepts and keeps.

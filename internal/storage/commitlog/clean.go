@@ -175,6 +175,7 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 		compaction: compaction{
 			codecs: l.codecs(), limit: record.OutputLimit(o.MaxMessageBytes), now: l.Now().UnixMilli(),
 			retention: o.DeleteRetentionMs, first: c.from, indexed: c.from, keys: newOffsetMap(memory.keys, memory.load, c.to-c.from),
+			deletedAt: o.DeletedAt, away: o.AwayMs,
 			producers: lastBatches(known), aborted: byProducer(aborted), open: map[int64]bool{}, end: c.segs[0].base,
 		},
 		store:     &l.store,

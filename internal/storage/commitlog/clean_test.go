@@ -873,3 +873,28 @@ func BenchmarkReadCompacted(b *testing.B) {
 	}
 	s.Release()
 }
+
+func TestTombstonesDoNotAgeWhileTheirTopicIsAway(t *testing.T) {
+	now := time.UnixMilli(1000)
+	_, d, l := compacting(t, &now)
+	cleanAfter := func(wait time.Duration) (hasTombstone bool) {
+		now = now.Add(wait)
+		appendOne(t, l, keyed(t, plain(), "c", []byte("x")), true)
+		seal(t, l)
+		cleanAll(t, d)
+		return strings.Contains(keys(t, l), "0:a")
+	}
+
+	appendOne(t, l, keyed(t, plain(), "a", nil), true)
+	cleanAfter(0)
+
+	o := compactOptions()
+	o.DeletedAt, o.AwayMs = now.UnixMilli(), time.Hour.Milliseconds()
+	l.SetOptions(o)
+	if !cleanAfter(time.Hour) {
+		t.Error("the tombstone is gone as soon as the topic is back")
+	}
+	if cleanAfter(time.Second) {
+		t.Error("the tombstone no longer ages")
+	}
+}

@@ -28,6 +28,8 @@ type compaction struct {
 	limit     int   // of a batch in bytes, when it is decompressed
 	now       int64 // ms
 	retention int64 // of tombstones and markers in ms
+	deletedAt int64 // Options.DeletedAt
+	away      int64 // Options.AwayMs
 	first     int64 // records before this offset are clean, and not indexed
 	pinned    int64 // tombstones and markers from this offset on stay
 	keys      *offsetMap
@@ -178,7 +180,16 @@ func (c *compaction) marker(b record.Batch) (record.Batch, error) {
 
 // expired reports whether the tombstones or the marker in b can be purged.
 func (c *compaction) expired(b record.Batch) bool {
-	return b.HasDeleteHorizon() && b.DeleteHorizon() <= c.now && b.NextOffset() <= c.pinned
+	if !b.HasDeleteHorizon() || b.NextOffset() > c.pinned {
+		return false
+	}
+
+	// Nobody could read a tombstone while its topic was deleted or in the store, so that time does not count.
+	now := c.now
+	if b.DeleteHorizon()-c.retention <= c.deletedAt {
+		now -= c.away
+	}
+	return b.DeleteHorizon() <= now
 }
 
 // horizon returns the delete horizon of what is found to be deletable now.

@@ -62,7 +62,7 @@ type Options struct {
 	// MirrorEpoch is the lowest epoch of the mirror that may append (klamm.mirror.epoch).
 	Standby     bool
 	MirrorEpoch int32
-	// DeletedAt is when the topic was deleted, in ms since 1970, and AwayMs for how long, if it was restored. Older records do not age
+	// DeletedAt is when a restored topic was deleted or stored, in ms since 1970, and AwayMs for how long. Older records do not age
 	// in that time, or RetentionMs could delete them as soon as they are back.
 	DeletedAt, AwayMs int64
 	// FileDeleteDelayMs is how long a deleted file is kept under another name; 0 deletes it

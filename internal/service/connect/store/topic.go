@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/kafka/smallcluster"
 	"github.com/klamm/klamm/internal/security/auth"
 )
 
@@ -60,11 +61,7 @@ func (t Topic) Create(ctx context.Context, cl *client.Client) error {
 	}
 	_, err := cl.Admin.CreateTopic(ctx, t.Partitions, t.ReplicationFactor, configs, t.Name)
 	if errors.Is(err, kerr.InvalidReplicationFactor) {
-		brokers, listErr := cl.Admin.ListBrokers(ctx)
-		if listErr != nil {
-			return listErr
-		}
-		_, err = cl.Admin.CreateTopic(ctx, t.Partitions, min(t.ReplicationFactor, int16(len(brokers))), configs, t.Name)
+		err = smallcluster.CreateTopic(ctx, cl.Client, t.Partitions, t.ReplicationFactor, configs, t.Name)
 	}
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return fmt.Errorf("create topic %s: %w", t.Name, err)
