@@ -27,7 +27,7 @@ func newStatus(state balancing.State, reason string) *balancing.Status {
 func (m *Machine) status(r *Round, refusals []balancing.Unmet) *balancing.Status {
 	s := newStatus(balancing.Ready, "")
 	s.PlannedAt, s.Nodes = r.now, m.nodes(r.view)
-	s.Shortage = r.view.shortage()
+	s.Shortage = r.view.shortage(r.survey)
 	for _, running := range m.moves.running {
 		s.Moves = append(s.Moves, running.Move)
 	}

@@ -53,6 +53,12 @@ func (s *Survey) Cordoned(b *metadata.Broker) bool { return cordoned(s.Image, b)
 // Draining reports whether a broker has to give up its replicas.
 func (s *Survey) Draining(id int32) bool { return draining(s.Image, id) }
 
+// Closed reports whether the operator keeps replicas off a broker. Unlike Cordoned, it does not wait for the broker's heartbeat
+// to confirm that a cordon is lifted.
+func (s *Survey) Closed(id int32) bool {
+	return draining(s.Image, id) || s.Image.Config(metadata.BrokerResource, strconv.Itoa(int(id)))[cordonedLogDirs] != ""
+}
+
 // Missing reports whether a broker's replica of a partition is in a log directory that is offline or gone.
 func (s *Survey) Missing(b *metadata.Broker, p *metadata.Placement) bool { return missing(b, p) }
 

@@ -50,7 +50,7 @@ func (r *Reconciler) mayBecomeStandby(ctx context.Context) bool {
 		return false
 	}
 
-	f := link.CheckConversion(ctx)
+	f := link.CheckDefaultStandby(ctx)
 	if f == nil || f.Code == failure.CodeAuth || f.Code == failure.CodeNotHere {
 		r.notStandby.Store(f)
 	}

@@ -38,8 +38,12 @@ func (l Link) Check(ctx context.Context, d *mirrors.Definition, registries Regis
 
 	l.Definition = d
 	c := check{Link: l, definition: d, notes: notes{}, items: []mirrors.Item{}}
-	if f == nil && d.Standby {
+	switch {
+	case f != nil || !d.Standby:
+	case d.ChoosesStandby():
 		f = l.checkStandby(ctx)
+	default:
+		f = l.CheckDefaultStandby(ctx)
 	}
 	if f != nil {
 		refusal := &mirrors.Note{Kind: string(kindMirror), Name: l.Name, What: f.Error(), Try: f.Try, Problem: true}

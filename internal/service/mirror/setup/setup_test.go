@@ -472,3 +472,26 @@ func TestADryRunOfAStandbyNamesTheRightsForTheFailoverAndTheWayBack(t *testing.T
 	expectNotes(t, link(from, to).Check(t.Context(), define(t, mirrors.KeyStandby+"=true"), Registries{}).Notes,
 		"!no ACL is created", "!a failover could set nothing aside", "in the source: write on topic:orders")
 }
+
+func TestANewMirrorOfKlammNeedsTheRightsOfAStandbyUnlessItIsPlain(t *testing.T) {
+	t.Parallel()
+	for want, restrict := range map[string]func(from, to cluster){
+		"alter on cluster in the source": func(from, _ cluster) { from.grant(entry(t, "ANONYMOUS", "describe", "cluster")) },
+		mirrors.SidePrefix: func(_, to cluster) {
+			to.grant(entry(t, "ANONYMOUS", "describe", "topic:"+mirrors.SidePrefix+"*"))
+		},
+	} {
+		from, to := start(t, open...), start(t, open...)
+		restrict(from, to)
+		l := link(from, to)
+		l.IsNew = true
+
+		refusal := l.Check(t.Context(), define(t), Registries{}).Refusal
+		if refusal == nil || !strings.Contains(refusal.What, want) || !strings.Contains(refusal.Try, "--standby=false") {
+			t.Errorf("the refusal is %+v, want one about %s", refusal, want)
+		}
+		if plan := l.Check(t.Context(), define(t, mirrors.KeyStandby+"=false"), Registries{}); plan.Refusal != nil || plan.Standby {
+			t.Errorf("a plain mirror has %+v", plan)
+		}
+	}
+}

@@ -25,9 +25,9 @@ func (l Link) HasKlammSource(ctx context.Context) (bool, *failure.Error) {
 	return level > 0, nil
 }
 
-// CheckConversion returns why a plain mirror cannot become a standby unattended, or nil. Nobody reads a dry run then, so it
-// also needs the rights without which a failover would get stuck.
-func (l Link) CheckConversion(ctx context.Context) *failure.Error {
+// CheckDefaultStandby returns why a mirror cannot be a standby unasked, or nil. Its operator may not know that a failover
+// needs side topics, and gets stuck without them, so this also requires the rights for those.
+func (l Link) CheckDefaultStandby(ctx context.Context) *failure.Error {
 	if f := l.checkStandby(ctx); f != nil {
 		return f
 	}
