@@ -28,7 +28,7 @@ func (c *clusters) startService(ctx context.Context, _ row, topic string) (*laun
 
 	_ = exec.CommandContext(ctx, *klamm, "mirror", "delete", "bench", "--force", "--yes", "-b",
 		c.to).Run() // the first row has none
-	create := exec.CommandContext(ctx, *klamm, "mirror", "create", "bench", "--config", config, "-b", c.to)
+	create := exec.CommandContext(ctx, *klamm, "mirror", "create", "bench", "--standby=false", "--config", config, "-b", c.to)
 	if out, err := create.CombinedOutput(); err != nil {
 		service.Kill()
 		return nil, fmt.Errorf("%w\n%s%s", err, out, launcher.Tail(service.Log, logLines))

@@ -15,7 +15,8 @@ func TestThePageOfBackupsHasTheNewestPointFirst(t *testing.T) {
 	t.Parallel()
 	addr := apptest.Broker(t, "remote.log.storage.system.enable=true", "rsm.config.storage.root="+t.TempDir())
 	cl := testclient.Connect(t, addr)
-	if _, err := cl.Admin.CreateTopic(t.Context(), 1, 1, nil, "clicks"); err != nil {
+	leftOut := map[string]*string{"klamm.backup.include": new("false")}
+	if _, err := cl.Admin.CreateTopic(t.Context(), 1, 1, leftOut, "clicks"); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {

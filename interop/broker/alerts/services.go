@@ -256,7 +256,8 @@ func (c *cluster) loseSource(ctx context.Context) (remedy, error) {
 		return nil, err
 	}
 
-	if err := c.do(ctx, "topic create remote -b "+address, "mirror create primary --topics remote --config "+login); err != nil {
+	create := "mirror create primary --topics remote --standby=false --config " + login
+	if err := c.do(ctx, "topic create remote -b "+address, create); err != nil {
 		return nil, err
 	}
 	if err := c.prometheus.awaitSeries(ctx, `klamm_mirror_lag_offsets{topic="remote"} == 0`); err != nil {

@@ -36,10 +36,10 @@ test('the history, clients, teams, tiers and backups are shown, and a topic is t
   });
 
   await test.step('backups', async () => {
+    klamm.run(['topic', 'alter', 'payments.in', '--set', 'klamm.backup.include=false']);
     const point = klamm.run(['backup', 'create', '-o', 'name']).trim();
     await page.getByRole('link', { name: 'Backups' }).click();
     await expect(page.getByRole('row', { name: point })).toContainText('Without the records of 1 topic');
-    await expect(page.getByLabel('Problem')).toContainText('leaves out the records of topic payments.in');
     await inspect(page, 'backups');
   });
 
@@ -95,7 +95,7 @@ test('a mirror is shown with its lag, its groups and its partitions', { tag: '@l
   await page.goto(`${klamm.url}/mirrors`);
   await expect(page.getByRole('main')).toContainText('No mirrors yet');
 
-  klamm.run(['mirror', 'create', 'old', '--set', `bootstrap.servers=${source}`]);
+  klamm.run(['mirror', 'create', 'old', '--standby=false', '--set', `bootstrap.servers=${source}`]);
   await expect(page.getByRole('row', { name: /^old/ })).toContainText('Copying');
   await inspect(page, 'mirrors');
 
