@@ -206,8 +206,14 @@ func (a *App) chosen() (name string, p Profile, asked bool, err error) {
 
 // Protected returns the name of the profile in use if it is protected, otherwise "".
 func (a *App) Protected() string {
-	if t, err := a.target(); err == nil && t.protect {
+	t, err := a.target()
+	if err == nil && t.protect {
 		return t.profile
+	}
+
+	// A mistake in a profile's properties must not lift its protection.
+	if name, p, _, _ := a.chosen(); err != nil && p.Protect {
+		return name
 	}
 	return ""
 }
