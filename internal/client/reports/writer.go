@@ -161,12 +161,13 @@ func (w *Writer) write(ctx context.Context, r Report) error {
 	}
 	records, gone := w.changes(r.Jobs, now, figureUpdates)
 
-	heartbeat := w.identity
-	heartbeat.StateTopic = r.StateTopic
-	heartbeat.OtherTopics = r.OtherTopics
-	heartbeat.Problem = r.Problem
-	heartbeat.Starting = r.Starting
-	heartbeat.Stopped = r.Stopped
+	heartbeat := r
+	heartbeat.Jobs = nil
+	heartbeat.Service = w.identity.Service
+	heartbeat.Run = w.identity.Run
+	heartbeat.Instance = w.identity.Instance
+	heartbeat.Cluster = w.identity.Cluster
+	heartbeat.StartedMs = w.identity.StartedMs
 	heartbeat.JobCount = len(w.jobs) - len(gone)
 	if len(records) == 0 && !isDue && bytes.Equal(encodeHeartbeat(heartbeat), encodeHeartbeat(w.heartbeat)) {
 		return nil
