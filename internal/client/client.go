@@ -43,7 +43,7 @@ func (c *Config) Connect(ctx context.Context, opts ...kgo.Opt) (*Client, error) 
 	common := slices.Concat([]kgo.Opt{
 		kgo.SeedBrokers(seeds...),
 		kgo.ClientID(c.Name),
-		kgo.DialTimeout(max(min(5*time.Second, c.Timeout), time.Millisecond)),
+		kgo.DialTimeout(c.dialTimeout()),
 		// When the library asks for metadata, it ignores the context and obeys only this limit.
 		kgo.RequestTimeoutOverhead(max(min(10*time.Second, c.Timeout), 100*time.Millisecond)),
 		kgo.MetadataMinAge(50 * time.Millisecond),
@@ -101,7 +101,7 @@ func wrappingDialer(common, opts []kgo.Opt) []kgo.Opt {
 		}
 		dial := model.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
 		model.Close()
-		return []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return []kgo.Opt{kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := dial(ctx, network, addr)
 			if err != nil {
 				return nil, err

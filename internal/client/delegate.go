@@ -25,7 +25,7 @@ func (c *Config) As(mechanism sasl.Mechanism, authorization func() string) *Conf
 // UseDialer makes all connections to brokers and registries with dial, which replaces the network and TLS.
 func (c *Config) UseDialer(dial func(ctx context.Context, network, addr string) (net.Conn, error)) {
 	c.network = dial
-	c.opts = append(slices.Clip(c.opts), kgo.DialTLSConfig(nil), kgo.Dialer(dial))
+	c.opts = append(slices.Clip(c.opts), kgo.Dialer(dial))
 }
 
 // Transport returns how the configuration connects and logs in, for a library that takes no options of franz-go. mechanism may be nil.

@@ -26,11 +26,12 @@ func (c *Config) secure() error {
 		return fmt.Errorf("security.protocol: %q is not PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", c.values["security.protocol"])
 	}
 	if c.encrypted() {
-		conf, warnings, err := c.tlsWithWarnings()
+		certificates, warnings, err := c.loadCertificates()
 		if err != nil {
 			return err
 		}
-		c.opts = append(c.opts, kgo.DialTLSConfig(conf))
+		c.certificates = certificates
+		c.opts = append(c.opts, kgo.Dialer(certificates.dialer(maxDialTime)))
 		c.Warnings = append(c.Warnings, warnings...)
 	}
 	moduleErr := c.parseModule() // the admin listener may need the login although the brokers do not

@@ -28,6 +28,8 @@ type Config struct {
 	Warnings []string
 
 	authorization func() string // the header for HTTP servers, if As has set one
+	trustsSystem  bool          // also if the properties name authorities
+	certificates  *certificates // nil unless the connections to brokers use TLS
 
 	opts    []kgo.Opt
 	codec   *kgo.CompressionCodec        // nil for the library's default
@@ -118,10 +120,14 @@ func (c *Config) combine(properties map[string]string) {
 // Options returns what the properties mean to franz-go, for a caller that creates its own client. Call it for each
 // client: the library writes to the list of codecs in the options.
 func (c *Config) Options() []kgo.Opt {
-	if c.codec == nil {
-		return slices.Clip(c.opts)
+	options := slices.Clip(c.opts)
+	if c.certificates != nil && c.network == nil { // Timeout may have changed
+		options = append(options, kgo.Dialer(c.certificates.dialer(c.dialTimeout())))
 	}
-	return append(slices.Clip(c.opts), kgo.ProducerBatchCompression(*c.codec))
+	if c.codec != nil {
+		options = append(options, kgo.ProducerBatchCompression(*c.codec))
+	}
+	return slices.Clip(options)
 }
 
 // secret resolves a password or a token.

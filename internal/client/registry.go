@@ -8,10 +8,10 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // registryPrefix comes before the ssl keys of a registry, and may come before its other keys.
@@ -44,7 +44,8 @@ func HasRegistryLogin(properties map[string]string) bool {
 
 // Registry returns the options for a registry. properties has its URL, login and ssl keys by the names of RegistryProperty; their
 // secrets may be references. If sameCluster is set, the cluster's login and certificates replace those that the registry lacks.
-// That login never goes over plain HTTP beyond loopback.
+// That login never goes over plain HTTP beyond loopback. Any other registry may still have a certificate from the cluster's
+// authority.
 func (c *Config) Registry(properties map[string]string, sameCluster bool) (o registryclient.Options, err error) {
 	own := &Config{values: properties, resolve: c.resolve}
 	o.URLs, o.Timeout = config.SplitList(properties[registryclient.KeyURL]), c.Timeout
@@ -54,18 +55,28 @@ func (c *Config) Registry(properties map[string]string, sameCluster bool) (o reg
 	if o.User, o.Password, err = own.registryLogin(); err != nil {
 		return o, err
 	}
-	certificates := own
+
+	source := own
 	isTLS := func(name string) bool { return strings.HasPrefix(name, "ssl.") }
-	if sameCluster && !slices.ContainsFunc(slices.Collect(maps.Keys(properties)), isTLS) {
-		certificates = c
+	switch {
+	case slices.ContainsFunc(slices.Collect(maps.Keys(properties)), isTLS):
+	case sameCluster:
+		source = c
+	default:
+		source = c.authoritiesOnly()
 	}
-	if o.TLS, err = certificates.tls(); err != nil {
+
+	certificates, _, err := source.loadCertificates()
+	if err != nil {
 		return o, err
 	}
-	direct := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: o.TLS, IdleConnTimeout: 30 * time.Second}
+	o.TLS = certificates.fresh()
+
+	model := registryclient.NewTransport()
 	if c.network != nil {
-		direct.Proxy, direct.DialContext = nil, c.network
+		model.Proxy, model.DialContext = nil, c.network
 	}
+	direct := auth.NewTransport(model, certificates.fresh)
 	o.Transport = direct
 	if sameCluster && o.User == "" && o.Token == "" && !strings.Contains(properties[registryclient.KeyURL], "@") {
 		o.Transport = noRedirectLogin{&web{plain: direct, conn: c}}

@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"net"
 	"net/http"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
+	"github.com/klamm/klamm/internal/security/auth"
 	logins "github.com/klamm/klamm/internal/security/sasl"
 )
 
@@ -60,22 +60,24 @@ func (s kerberosSession) Challenge(reply []byte) (bool, []byte, error) {
 // name and a password. If c is nil, it does not log in.
 func (c *Config) HTTPClient() *http.Client {
 	w := &web{conn: c}
-	conf := &tls.Config{MinVersion: tls.VersionTLS12}
+
+	// Without a proxy, because the pages are private.
+	direct := &http.Transport{DialContext: (&net.Dialer{Timeout: 3 * time.Second}).DialContext, DisableKeepAlives: true}
+	w.plain = direct
 	if c != nil {
-		own, err := c.tls()
-		if conf = own; err != nil {
-			w.err = err
+		certificates, _, err := c.loadCertificates()
+		if w.err = err; err == nil {
+			w.plain = auth.NewTransport(direct, certificates.fresh)
 		}
 	}
-	// Without a proxy, because the pages are private.
-	w.plain = &http.Transport{DialContext: (&net.Dialer{Timeout: 3 * time.Second}).DialContext, DisableKeepAlives: true, TLSClientConfig: conf}
+
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse } // or the login could go somewhere else
 	return &http.Client{Transport: w, CheckRedirect: stay}
 }
 
 // web adds the login to requests.
 type web struct {
-	plain *http.Transport
+	plain http.RoundTripper
 	conn  *Config // nil if there is no cluster
 	err   error   // why there is no TLS
 }

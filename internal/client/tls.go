@@ -83,7 +83,7 @@ func (c *Config) tlsWithWarnings() (conf *tls.Config, warnings []string, err err
 	if err != nil {
 		return nil, nil, err
 	}
-	if conf.RootCAs, err = roots(settings); err != nil {
+	if conf.RootCAs, err = c.roots(settings); err != nil {
 		return nil, nil, err
 	}
 	if conf.Certificates, err = keyPairs(settings); err != nil {
@@ -105,17 +105,33 @@ func (c *Config) tlsWithWarnings() (conf *tls.Config, warnings []string, err err
 }
 
 // roots returns the authorities as a pool, or nil for the system's.
-func roots(get keystore.Settings) (*x509.CertPool, error) {
+func (c *Config) roots(get keystore.Settings) (*x509.CertPool, error) {
 	certificates, err := authorities(get)
 	if certificates == nil {
 		return nil, err
 	}
 
 	pool := x509.NewCertPool()
-	for _, c := range certificates {
-		pool.AddCert(c)
+	if c.trustsSystem {
+		if pool, err = x509.SystemCertPool(); err != nil {
+			return nil, fmt.Errorf("read the system's authorities: %w", err)
+		}
+	}
+
+	for _, certificate := range certificates {
+		pool.AddCert(certificate)
 	}
 	return pool, nil
+}
+
+// authoritiesOnly returns a configuration that trusts the client's authorities and the system's, and has no certificate.
+func (c *Config) authoritiesOnly() *Config {
+	values := maps.Clone(c.values)
+	maps.DeleteFunc(values, func(key, _ string) bool {
+		return !strings.HasPrefix(key, "ssl.ca.") && !strings.HasPrefix(key, "ssl.truststore.")
+	})
+
+	return &Config{values: values, resolve: c.resolve, trustsSystem: true}
 }
 
 // authorities returns the certificates that Java's and librdkafka's properties name, or nil if they name no source of any.

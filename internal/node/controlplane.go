@@ -58,6 +58,7 @@ func openControlPlane(
 		Keys: cfg.Keys, Static: cfg.Static, Defaults: controller.DefaultsFrom(cfg.Value), FirstUsers: append(users, cfg.FirstUsers...),
 		Starvation: e.cluster.Starvation(), Clock: e.host.Now, Feed: p.feed, Logger: e.loggers.Logger("quorum"), Registerer: e.reg,
 	}
+	o.FirstACLs = cfg.FirstACLs
 	o.Descriptors = e.host.Descriptors
 	o.Endpoints, o.Servers = addresses.Quorum(ctx)
 	o.Configure(cfg.Value)

@@ -44,6 +44,24 @@ type HTTPOptions struct {
 	OwnMetrics bool
 }
 
+// InheritSSL gives the listeners the ssl keys among some properties, unless they have a certificate. Their own keys stay.
+func (o *HTTPOptions) InheritSSL(properties map[string]string) {
+	if HasCertificate(o.SSL, "") {
+		return
+	}
+
+	for key, value := range properties {
+		if _, isSet := o.SSL[key]; !isSet && strings.HasPrefix(key, "ssl.") {
+			o.SSL[key] = strings.TrimSpace(value)
+		}
+	}
+}
+
+// HasCertificate reports whether Kafka's ssl keys with a prefix name a private key.
+func HasCertificate(properties map[string]string, prefix string) bool {
+	return properties[prefix+"ssl.keystore.location"] != "" || properties[prefix+"ssl.keystore.key"] != ""
+}
+
 // ParseListeners parses a list of URLs. An empty host means all interfaces.
 func ParseListeners(list string) (listeners []*url.URL, err error) {
 	for text := range strings.SplitSeq(list, ",") {
@@ -76,14 +94,14 @@ func (o HTTPOptions) Logins(env Env) (*access.Logins, error) {
 	case exposed >= 0:
 		return nil, fmt.Errorf("other machines can reach %s, and the brokers have no logins to check; %s, listen on localhost, "+
 			"or add --insecure-listen", o.Listeners[exposed], remedy)
-	case hasCertificate(properties):
+	case logsInByCertificate(properties):
 		return nil, errors.New("it authenticates with a certificate, so the brokers cannot check its users; " +
 			"name a listener with SASL in its login properties, or add --insecure-listen")
 	}
 	return nil, nil
 }
 
-func hasCertificate(properties map[string]string) bool {
+func logsInByCertificate(properties map[string]string) bool {
 	return strings.EqualFold(properties["security.protocol"], "SSL") && slices.ContainsFunc(
 		[]string{"ssl.keystore.location", "ssl.keystore.key", "ssl.key.location", "ssl.key.pem"},
 		func(key string) bool { return properties[key] != "" })

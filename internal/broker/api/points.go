@@ -24,7 +24,12 @@ type RestorePoints interface {
 // describePoints answers a client that may describe the cluster.
 func (api *storeAPI) describePoints(ctx context.Context, text []byte, timeoutMs int32) wire.Message {
 	a := &wire.ListPartitionReassignmentsResponse{}
-	tags, err := api.answerPoints(ctx, text, timeoutMs, false)
+	tags, err := api.answerPoints(ctx, text, timeoutMs, func(q *points.Query) answerFunc {
+		if q.Status || q.List != nil && q.List.Cluster == "" {
+			return api.answerAny
+		}
+		return nil
+	})
 	a.Tags = tags
 	if err != nil {
 		a.ErrorCode, a.ErrorMessage = api.failure(err)
@@ -35,12 +40,21 @@ func (api *storeAPI) describePoints(ctx context.Context, text []byte, timeoutMs 
 // alterPoints answers any query about restore points.
 func (api *storeAPI) alterPoints(ctx context.Context, c *rpc.Call, text []byte, timeoutMs int32) wire.Message {
 	a := &wire.AlterPartitionReassignmentsResponse{}
-	if !api.allowed(c, auth.Alter, auth.Cluster, auth.ClusterName) {
+	mayCreate := api.sees(c, auth.Create, auth.Cluster, auth.ClusterName)
+	if !mayCreate && !api.allowed(c, auth.Alter, auth.Cluster, auth.ClusterName) {
 		a.ErrorCode = int16(code.ClusterAuthorizationFailed)
 		return a
 	}
 
-	tags, err := api.answerPoints(ctx, text, timeoutMs, true)
+	tags, err := api.answerPoints(ctx, text, timeoutMs, func(q *points.Query) answerFunc {
+		switch {
+		case !api.sees(c, auth.Alter, auth.Cluster, auth.ClusterName) && isOrdinary(q):
+			return api.answerOrdinary(c)
+		case api.allowed(c, auth.Alter, auth.Cluster, auth.ClusterName):
+			return api.answerAny
+		}
+		return nil
+	})
 	a.Tags = tags
 	if err != nil {
 		a.ErrorCode, a.ErrorMessage = api.failure(err)
@@ -48,13 +62,21 @@ func (api *storeAPI) alterPoints(ctx context.Context, c *rpc.Call, text []byte, 
 	return a
 }
 
-// answerPoints answers a points.Query. All but the cluster's own status and list need the right to alter it.
-func (api *storeAPI) answerPoints(ctx context.Context, text []byte, timeoutMs int32, mayAlter bool) (*wire.Tags, error) {
+func (api *storeAPI) answerAny(ctx context.Context, q *points.Query) (*points.Answer, error) {
+	return api.points.Answer(ctx, q)
+}
+
+// answerPoints answers a points.Query. permit returns how to answer it, or nil if the client may not ask that.
+func (api *storeAPI) answerPoints(
+	ctx context.Context, text []byte, timeoutMs int32, permit func(*points.Query) answerFunc,
+) (*wire.Tags, error) {
 	var q points.Query
 	if err := decodeStoreQuery(text, &q); err != nil {
 		return nil, err
 	}
-	if harmless := q.Status || q.List != nil && q.List.Cluster == ""; !harmless && !mayAlter {
+
+	answerOf := permit(&q)
+	if answerOf == nil {
 		return nil, code.ClusterAuthorizationFailed
 	}
 	if api.points == nil {
@@ -63,7 +85,7 @@ func (api *storeAPI) answerPoints(ctx context.Context, text []byte, timeoutMs in
 
 	ctx, cancel := context.WithTimeout(ctx, min(time.Duration(timeoutMs)*time.Millisecond, maxCatalogTime))
 	defer cancel()
-	answer, err := api.points.Answer(ctx, &q)
+	answer, err := answerOf(ctx, &q)
 	switch {
 	case err == nil:
 		return ownTag(tagged.Points, answer), nil

@@ -22,6 +22,7 @@ import (
 func Noun(a *app.App) *cobra.Command {
 	return app.Noun("acl", "acls", "Say who may do what", `  klamm acl grant alice read topic:orders group:billing
   klamm acl grant bob read,write 'topic:orders-*'     # all topics that begin with orders-
+  klamm acl grant carol --role observer
   klamm acl explain alice write topic:orders
   klamm acl revoke alice`,
 		list(a), grant(a), revoke(a), check(a), explain(a))
@@ -113,17 +114,21 @@ end stands for all names that begin like this.`
 // grant returns klamm acl grant.
 func grant(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "grant PRINCIPAL OPERATION[,...] RESOURCE...", Short: "Allow something, or deny it with --deny", Args: atLeastThree,
-		Long: "Allow something, or deny it with --deny. What is denied stays denied, whatever else is allowed.\n\n" + grammar,
+		Use: "grant PRINCIPAL OPERATION[,...] RESOURCE...", Short: "Allow something, or deny it with --deny", Args: ruleArgs,
+		Long: "Allow something, or deny it with --deny. What is denied stays denied, whatever else is allowed.\n\n" + grammar +
+			"\n\n" + rolesHelp(),
 		Example: `  klamm acl grant alice read topic:orders group:billing
   klamm acl grant bob write 'topic:orders-*' --from 10.1.0.0/16
   klamm acl grant Group:analysts read 'topic:sales.*'
+  klamm acl grant billing --role consumer topic:orders group:billing
+  klamm acl grant mailer --role worker queue:emails
   klamm acl grant '*' delete 'topic:*' --deny`,
 		ValidArgsFunction: completion(a),
 	}
 	dryRun := app.DryRunFlag(c)
 	deny := c.Flags().Bool("deny", false, "deny it instead")
 	host := hostFlag(c, "only from this `address` or range, such as 10.1.0.0/16")
+	roleFlag(c, "grant the ACLs of a `role` instead of operations")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		entries, err := parse(c, args, *host, *deny)
 		if err != nil {
@@ -162,8 +167,12 @@ func say(a *app.App, dryRun bool, did, do string, entries []acl.Entry) {
 	}
 }
 
-func atLeastThree(c *cobra.Command, args []string) error {
-	if len(args) < 3 {
+// ruleArgs accepts a principal with operations and resources, or with a role.
+func ruleArgs(c *cobra.Command, args []string) error {
+	switch hasRole := c.Flags().Changed("role"); {
+	case hasRole && len(args) == 0:
+		return app.Usage(c, "name a principal, such as alice")
+	case !hasRole && len(args) < 3:
 		return app.Usage(c, "name a principal, operations and resources, such as alice read topic:orders")
 	}
 	return nil
@@ -176,6 +185,10 @@ func rule(args []string) acls.Rule {
 
 // parse returns the entries that arguments stand for: one for each operation and resource.
 func parse(c *cobra.Command, args []string, host string, deny bool) ([]acl.Entry, error) {
+	if c.Flags().Changed("role") {
+		return parseRole(c, args, host)
+	}
+
 	r := rule(args)
 	r.Host, r.Deny = host, deny
 	entries, err := r.Entries()
@@ -192,7 +205,7 @@ func revoke(a *app.App) *cobra.Command {
 			if len(args) == 1 {
 				return nil
 			}
-			return atLeastThree(c, args)
+			return ruleArgs(c, args)
 		},
 		Long: "Take back what was granted: all ACLs of a principal, or those that are named as for klamm acl grant.",
 		Example: `  klamm acl revoke alice                         # everything, also what is denied to her
@@ -204,9 +217,11 @@ func revoke(a *app.App) *cobra.Command {
 	deny := c.Flags().Bool("deny", false, "take back a denial")
 	literal := c.Flags().Bool("literal", false, "a * at the end of a name is part of it, as other tools allow")
 	host := hostFlag(c, "the `address` or range that was granted")
+	roleFlag(c, "take back what a `role` allows; what it denies stays, because other ACLs may rely on that")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		var filters []acls.Filter
-		if len(args) == 1 {
+		hasRole := c.Flags().Changed("role")
+		if len(args) == 1 && !hasRole {
 			f, who := acls.Any(), acls.ParsePrincipal(args[0])
 			f.Principal = &who
 			filters = append(filters, f)
@@ -216,6 +231,9 @@ func revoke(a *app.App) *cobra.Command {
 				return err
 			}
 			for _, e := range entries {
+				if hasRole && e.PermissionType == acl.Deny {
+					continue
+				}
 				if *literal && e.PatternType == acl.Prefixed {
 					e.ResourceName, e.PatternType = e.ResourceName+"*", acl.Literal
 				}

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 // DefaultBroker is the address at which klamm dev listens by default.
@@ -50,6 +51,8 @@ type target struct {
 	profile    string // "" if none is used
 	protect    bool
 	colour     string
+	workers    []string // the profile's URLs of Connect
+	sqlServers []string // and those of SQL
 	conn       *client.Config
 	properties map[string]string // what conn was made of
 	reached    atomic.Bool       // one of addrs has accepted a connection
@@ -111,6 +114,8 @@ func (a *App) target() (*target, error) {
 	properties := map[string]string{}
 	if name != "" && (asked || t.from == "profile "+name) {
 		t.profile, t.protect, t.colour = name, p.Protect, p.Colour
+		t.workers = config.SplitList(p.Connect)
+		t.sqlServers = config.SplitList(p.SQL)
 		maps.Copy(properties, p.Properties)
 	} else if said["security.protocol"] == "" {
 		maps.Copy(properties, a.localLogin(t.addrs))

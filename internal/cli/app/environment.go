@@ -2,6 +2,7 @@ package app
 
 import (
 	"cmp"
+	"net/url"
 	"slices"
 )
 
@@ -13,6 +14,8 @@ type Environment struct {
 	Colour string
 	// Registry holds the properties of the schema registry by the names of client.RegistryProperty. It is nil if none is named.
 	Registry map[string]string
+	// OwnRegistry says that the profile or the local node names that registry, so that it may get the cluster's login.
+	OwnRegistry bool
 	// Connect and SQL are the URLs of a Connect worker and a SQL server, or "".
 	Connect, SQL string
 }
@@ -23,12 +26,13 @@ func (a *App) Environment() (e Environment, err error) {
 	if err != nil {
 		return e, err
 	}
-	e = Environment{Profile: t.profile, Colour: t.colour, Connect: a.Env("KLAMM_CONNECT"), SQL: a.Env("KLAMM_SQL_SERVER")}
+	e = Environment{Profile: t.profile, Colour: t.colour, Connect: a.namedWorker(), SQL: a.NamedSQLServer()}
 	if t.protect {
 		e.Colour = cmp.Or(e.Colour, "red")
 	}
 	if choice, err := a.chooseRegistry(t); err == nil && choice.from != fromDefault {
 		e.Registry = choice.properties
+		e.OwnRegistry = choice.sameCluster
 	}
 	for _, n := range a.localNodes() {
 		if slices.ContainsFunc(t.addrs, func(addr string) bool { return sameLocal(n.Addr, addr) }) {
@@ -42,4 +46,35 @@ func (a *App) Environment() (e Environment, err error) {
 func (a *App) SQLServer() string {
 	known, _ := a.Environment() // connecting to the cluster reports the same error
 	return known.SQL
+}
+
+// NamedSQLServer returns the URL of the SQL server that the variable or the profile names, or "".
+func (a *App) NamedSQLServer() string {
+	return a.namedService("KLAMM_SQL_SERVER", func(t *target) []string { return t.sqlServers })
+}
+
+// namedWorker is like NamedSQLServer for a Connect worker.
+func (a *App) namedWorker() string {
+	return a.namedService("KLAMM_CONNECT", func(t *target) []string { return t.workers })
+}
+
+// namedService returns the value of a variable, or else the first of the profile's URLs at which a service listens.
+func (a *App) namedService(variable string, inProfile func(*target) []string) string {
+	if named := a.Env(variable); named != "" {
+		return named
+	}
+
+	t, err := a.target()
+	if err != nil || len(inProfile(t)) == 0 { // connecting to the cluster reports the same error
+		return ""
+	}
+
+	// The last one needs no test: if it is down too, the request says so.
+	urls := inProfile(t)
+	for _, text := range urls[:len(urls)-1] {
+		if u, err := url.Parse(text); err == nil && a.listens(u.Host) {
+			return text
+		}
+	}
+	return urls[len(urls)-1]
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/foundation/text"
 )
 
@@ -28,6 +30,9 @@ type Profile struct {
 	Brokers []string `yaml:"brokers" json:"brokers"`
 	// Registry is the URL of the cluster's schema registry, or several with commas.
 	Registry string `yaml:"registry,omitempty" json:"registry"`
+	// Connect and SQL are the URLs of the cluster's Connect workers and SQL servers, with commas. They get the profile's login.
+	Connect string `yaml:"connect,omitempty" json:"connect"`
+	SQL     string `yaml:"sql,omitempty" json:"sql"`
 	// Properties are client properties, named as in librdkafka or Java. Values can refer to a secret: see Secret.
 	Properties map[string]string `yaml:"properties,omitempty" json:"properties"`
 	// Protect means that destructive commands need --confirm NAME.
@@ -138,6 +143,11 @@ func (p Profile) Check() error {
 	}
 	if !slices.Contains([]string{"", "red", "yellow", "green", "blue"}, p.Colour) {
 		return fmt.Errorf("colour %q is not red, yellow, green or blue", p.Colour)
+	}
+	for _, text := range config.SplitList(p.Connect + "," + p.SQL) {
+		if u, err := url.Parse(text); err != nil || u.Host == "" || u.User != nil || !strings.HasPrefix(u.Scheme, "http") {
+			return errors.New("the URLs of Connect and SQL must look like https://kafka-1:8083, without a login")
+		}
 	}
 	for name := range p.Properties {
 		if err := client.CheckProperty(name); err != nil {

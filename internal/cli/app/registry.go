@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/foundation/config"
 )
 
 // defaultRegistry is the URL at which klamm dev runs its schema registry by default.
@@ -113,10 +114,11 @@ func (a *App) chooseRegistry(t *target) (choice registryChoice, err error) {
 		}
 		// A profile's login for one registry is not for another.
 		source := t.properties
-		if inProfile != "" && candidate.urls != inProfile {
+		isProfiles := registryclient.AllAmong(config.SplitList(candidate.urls), config.SplitList(inProfile))
+		if inProfile != "" && !isProfiles {
 			source = said
 		}
-		choice = registryChoice{map[string]string{}, candidate.from, candidate.urls == inProfile || candidate.urls == announced}
+		choice = registryChoice{map[string]string{}, candidate.from, isProfiles || candidate.urls == announced}
 		for _, properties := range []map[string]string{source, said} {
 			for name, value := range properties {
 				if short, ok := client.RegistryProperty(name); ok {

@@ -17,14 +17,17 @@ const defaultWorker = "http://localhost:8083"
 
 // WorkerFlag adds --url to a command that uses a Connect worker.
 func WorkerFlag(c *cobra.Command) {
-	c.Flags().String("url", "", "URL of a Connect worker (env KLAMM_CONNECT; default: the one of klamm dev)")
+	c.Flags().String("url", "", "URL of a Connect worker (env KLAMM_CONNECT; default: from the profile or klamm dev)")
 }
 
 // Worker returns the URL of the Connect worker to use, and a client for it. The client has the cluster's login if the user or the
 // cluster's own node named the worker.
 func (a *App) Worker(c *cobra.Command) (string, *http.Client, error) {
 	flag, _ := c.Flags().GetString("url") // WorkerFlag has added it
-	named := cmp.Or(flag, a.Env("KLAMM_CONNECT"))
+	named := flag
+	if named == "" {
+		named = a.namedWorker()
+	}
 	if u, err := url.Parse(named); named != "" && (err != nil || u.Host == "" || u.User != nil || !strings.HasPrefix(u.Scheme, "http")) {
 		return "", nil, Usage(c, "the worker's URL must look like %s, without a login; the cluster's login is used", defaultWorker)
 	}
@@ -46,7 +49,8 @@ func (a *App) Worker(c *cobra.Command) (string, *http.Client, error) {
 		return strings.TrimRight(named, "/"), t.conn.HTTPClient(), nil
 	case slices.ContainsFunc(t.addrs, isRemote):
 		return "", nil, &failure.Error{
-			Code: failure.CodeUsage, What: "no Connect worker is named for " + t.String(), Try: "--url URL, or export KLAMM_CONNECT=URL",
+			Code: failure.CodeUsage, What: "no Connect worker is named for " + t.String(),
+			Try: "--url URL, export KLAMM_CONNECT=URL, or a profile with a worker",
 		}
 	}
 	return defaultWorker, &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, nil

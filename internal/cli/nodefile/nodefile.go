@@ -35,12 +35,13 @@ func ReadConfig(c *cobra.Command, s nodeconfig.Source) (nodeconfig.Config, error
 		err = CheckServices(cfg, s.Environment)
 	}
 	if err != nil {
-		return nodeconfig.Config{}, invalid(s.File, err)
+		return nodeconfig.Config{}, Invalid(s.File, err)
 	}
 	return cfg, nil
 }
 
-func invalid(file string, why error) error {
+// Invalid returns the failure for a configuration file that cannot be used.
+func Invalid(file string, why error) error {
 	return &failure.Error{
 		Code: failure.CodeConfig, What: file + " is not a valid configuration", Why: strings.TrimSpace(why.Error()),
 		Try: "klamm config explain KEY",
@@ -61,6 +62,7 @@ func RefuseSecrets(c *cobra.Command, overrides []string, try string) error {
 		name, value, _ := strings.Cut(o, "=")
 		// The keys of a service's connections are Kafka's, behind a prefix.
 		name = strings.TrimSpace(name)
+		name = strings.TrimPrefix(name, nodeconfig.SharedServicePrefix)
 		name = strings.TrimPrefix(name, nodeconfig.ServicePrefix(nodeconfig.ServiceOf(name)))
 		for _, prefix := range []string{"kafkastore.", "login.", "producer.", "consumer.", "admin.", "listeners.https."} {
 			name = strings.TrimPrefix(name, prefix)
@@ -96,11 +98,17 @@ func EnabledServices(cfg nodeconfig.Config) []services.Kind {
 
 // CheckServices checks the keys of a node's services.
 func CheckServices(cfg nodeconfig.Config, environ []string) error {
+	if err := checkSharedKeys(cfg); err != nil {
+		return err
+	}
+
 	unknown := UnknownServiceKeys(cfg)
+	process := services.Process{Environ: environ, Node: &services.Node{URLs: map[string]string{}}}
 	for _, kind := range EnabledServices(cfg) {
-		if _, err := kind.Parse(cfg.Services[kind.Name], services.Process{Environ: environ, Node: &services.Node{}}); err != nil {
+		if _, err := kind.Parse(ServiceProperties(cfg, kind), process); err != nil {
 			return unknown.addTo(err)
 		}
+		process.Node.URLs[kind.Name] = kind.DefaultURL // the services after it may depend on it
 	}
 	return unknown.refusal()
 }

@@ -49,11 +49,11 @@ func CheckServiceFile(kind services.Kind, file string,
 	}
 	parsed, err := properties.Parse(file, data)
 	if err != nil {
-		return nil, unknown, invalid(file, err)
+		return nil, unknown, Invalid(file, err)
 	}
 	values, err = ReadServiceProperties(kind, file, environ, nil, overrides, "listeners=http://localhost:8080")
 	if err != nil {
-		return nil, unknown, invalid(file, err)
+		return nil, unknown, Invalid(file, err)
 	}
 
 	check := func(name, place string) {
@@ -70,10 +70,10 @@ func CheckServiceFile(kind services.Kind, file string,
 	}
 
 	if _, err := kind.Parse(values, services.Process{Environ: environ}); err != nil {
-		return nil, unknown, invalid(file, unknown.addTo(err))
+		return nil, unknown, Invalid(file, unknown.addTo(err))
 	}
 	if err := unknown.refusal(); err != nil {
-		return nil, unknown, invalid(file, err)
+		return nil, unknown, Invalid(file, err)
 	}
 	return values, unknown, nil
 }

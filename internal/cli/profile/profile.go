@@ -37,6 +37,8 @@ type row struct {
 	Current    bool              `json:"current"`
 	Brokers    []string          `json:"brokers"`
 	Registry   string            `json:"registry"`
+	Connect    string            `json:"connect,omitempty"`
+	SQL        string            `json:"sql,omitempty"`
 	Protect    bool              `json:"protect"`
 	Colour     string            `json:"colour"`
 	Properties map[string]string `json:"properties"`
@@ -47,6 +49,8 @@ func newRow(name string, all *app.Profiles) row {
 	p := all.All[name]
 	r := row{Name: name, Current: name == all.Current, Brokers: p.Brokers, Protect: p.Protect, Colour: p.Colour, Properties: map[string]string{}}
 	r.Registry = client.WithoutPasswords(p.Registry)
+	r.Connect = p.Connect
+	r.SQL = p.SQL
 	for k, v := range p.Properties {
 		if k == registryclient.KeyURL {
 			v = client.WithoutPasswords(v)
@@ -148,6 +152,8 @@ func create(a *app.App) *cobra.Command {
 	protect := c.Flags().Bool("protect", false, "require --confirm NAME for commands that delete something")
 	colour := c.Flags().String("colour", "", "colour of the profile's name on a terminal: red, yellow, green or blue")
 	registry := c.Flags().String("registry", "", "URL of the cluster's schema registry")
+	workers := c.Flags().String("connect", "", "URLs of the cluster's Connect workers")
+	sqlServers := c.Flags().String("sql", "", "URLs of the cluster's SQL servers, which then run the statements of klamm sql")
 	use := c.Flags().Bool("use", false, "make it the current profile; the first one becomes that unless you add --use=false")
 	force := c.Flags().Bool("force", false, "replace a profile with the same name")
 	_ = c.RegisterFlagCompletionFunc("colour", app.CompleteValues("red", "yellow", "green", "blue"))
@@ -164,6 +170,8 @@ func create(a *app.App) *cobra.Command {
 			return err
 		}
 		p := app.Profile{Brokers: client.SplitBrokers(brokers), Registry: *registry, Properties: properties, Protect: *protect, Colour: *colour}
+		p.Connect = *workers
+		p.SQL = *sqlServers
 		if err := p.Check(); err != nil {
 			return app.Usage(c, "could not create profile %s: %s", name, err)
 		}
@@ -221,6 +229,12 @@ func show(a *app.App) *cobra.Command {
 			t.Row("brokers", strings.Join(r.Brokers, ","))
 			if r.Registry != "" {
 				t.Row("registry", r.Registry)
+			}
+			if r.Connect != "" {
+				t.Row("connect", r.Connect)
+			}
+			if r.SQL != "" {
+				t.Row("sql", r.SQL)
 			}
 			t.Row("current", humanize.Yes(r.Current))
 			t.Row("protect", humanize.Yes(r.Protect))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/nodefile"
+	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
@@ -46,9 +47,9 @@ func check(a *app.App) *cobra.Command {
 
 		var r report
 		if c.Flags().Changed("service") {
-			r, err = checkService(c, *service, s)
+			r, err = checkService(a, c, *service, s)
 		} else {
-			r, err = checkNode(c, s)
+			r, err = checkNode(a, c, s)
 		}
 		if err != nil {
 			return err
@@ -72,8 +73,8 @@ func check(a *app.App) *cobra.Command {
 	return c
 }
 
-func checkNode(c *cobra.Command, s nodeconfig.Source) (report, error) {
-	cfg, err := nodefile.ReadConfig(c, s)
+func checkNode(a *app.App, c *cobra.Command, s nodeconfig.Source) (report, error) {
+	cfg, err := run.CheckNode(a, c, s)
 	if err != nil {
 		return report{}, err
 	}
@@ -95,7 +96,7 @@ func checkNode(c *cobra.Command, s nodeconfig.Source) (report, error) {
 	return r, nil
 }
 
-func checkService(c *cobra.Command, name string, s nodeconfig.Source) (report, error) {
+func checkService(a *app.App, c *cobra.Command, name string, s nodeconfig.Source) (report, error) {
 	if !slices.Contains(services.Names(), name) {
 		return report{}, app.Usage(c, "--service %s: must be one of %s", name, strings.Join(services.Names(), ", "))
 	}
@@ -105,6 +106,9 @@ func checkService(c *cobra.Command, name string, s nodeconfig.Source) (report, e
 
 	kind := services.Named(name)
 	values, unknown, err := nodefile.CheckServiceFile(kind, s.File, s.Environment, s.Overrides)
+	if err == nil {
+		err = run.CheckAlone(a, c, kind, s, values)
+	}
 	if err != nil {
 		return report{}, err
 	}

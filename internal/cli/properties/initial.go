@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/service/services"
 )
 
 // section is a part of an initial server.properties.
@@ -151,13 +152,14 @@ func Init(a *app.App) *cobra.Command {
   klamm init --for systemd --dir /etc/klamm
   klamm init --for compose --for docker --dry-run
   klamm init --secure                      # TLS, authentication and ACLs for a node on this machine
-  klamm init --secure --host kafka-1 --host kafka-2 --host kafka-3
+  klamm init --secure --services all --host kafka-1 --host kafka-2 --host kafka-3
   klamm init --secure                      # once more: renew the certificates`,
 		Long: `Write files to start with. None is overwritten without --force.
 
 With --secure, ./klamm-secure gets all that a cluster needs for TLS, authentication and ACLs from its first start:
-certificates, a server.properties for each node, the user admin, and files with which the usual clients connect. When
-you run it again, it renews the certificates of the nodes, and clients notice nothing.`,
+certificates, a server.properties for each node, the super user admin, the user developer for daily work, and files
+with which the usual clients connect. Each service in --services runs beside every node, with its own user and only
+the rights that it needs. When you run it again, it renews the certificates of the nodes, and clients notice nothing.`,
 	}
 	f := c.Flags()
 	wanted := f.StringArray("for", nil, "file to write: "+strings.Join(kinds, ", ")+" (repeatable; default: all)")
@@ -165,6 +167,12 @@ you run it again, it renews the certificates of the nodes, and clients notice no
 	force := f.Bool("force", false, "overwrite existing files; passwords and the authority for certificates stay")
 	safe := f.Bool("secure", false, "write what a secure cluster needs")
 	hosts := f.StringArray("host", nil, "with --secure, where clients and other nodes reach a node, as HOST[:PORT][,NAME...] with further names for its certificate (repeat it for each node; default localhost)")
+	i := initSecure{app: a}
+	f.StringSliceVar(&i.services, "services", nil,
+		"with --secure, the services to run: all, or some of "+strings.Join(services.Names(), ", "))
+	f.StringVar(&i.tier, "tier", "", "with --secure, keep restore points and tiered records in `DIR`, which all nodes share")
+	f.StringArrayVar(&i.overrides, "override", nil, "with --secure, another property for each node, as key=value (repeatable)")
+	_ = c.RegisterFlagCompletionFunc("services", app.CompleteValues(append(services.Names(), allServices)...))
 	dry := app.DryRunFlag(c)
 	_ = c.RegisterFlagCompletionFunc("for", app.CompleteValues(kinds...))
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -172,13 +180,18 @@ you run it again, it renews the certificates of the nodes, and clients notice no
 		case *safe && len(*wanted) > 0:
 			return app.Usage(c, "--secure and --for cannot be combined; run klamm init twice")
 		case *safe:
-			i := initSecure{app: a, dir: *dir, force: *force, dry: *dry}
+			i.dir = *dir
+			i.force = *force
+			i.dry = *dry
 			if !f.Changed("dir") {
 				i.dir = secure.DefaultDir
 			}
 			return i.run(c, *hosts)
-		case len(*hosts) > 0:
-			return app.Usage(c, "--host needs --secure")
+		}
+		for _, name := range []string{"host", "services", "tier", "override"} {
+			if f.Changed(name) {
+				return app.Usage(c, "--%s needs --secure", name)
+			}
 		}
 		for _, w := range *wanted {
 			if !slices.Contains(kinds, w) {

@@ -23,6 +23,9 @@ func serviceSettings(cfg nodeconfig.Config) (rows []setting) {
 			values[nodeconfig.ServicePrefix(service)+name] = value
 		}
 	}
+	for name, value := range cfg.SharedServiceKeys {
+		values[nodeconfig.SharedServicePrefix+name] = value
+	}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		value := values[key]
 		if !slices.Contains(public, key[strings.LastIndexByte(key, '.')+1:]) || strings.Contains(value, "@") {

@@ -18,6 +18,8 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/kafka/errclass"
+	"github.com/klamm/klamm/internal/security/role"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/services"
 )
@@ -82,7 +84,7 @@ func (s *serveCommand) run(a *app.App, c *cobra.Command) error {
 	}
 
 	return runAlone(c, config, env, func(ctx context.Context, loading services.Service) error {
-		return load(ctx, loading, a.Timeout(), s.kind.Title+" could not read "+config.State)
+		return load(ctx, loading, s.kind, a.Timeout(), s.kind.Title+" could not read "+config.State)
 	})
 }
 
@@ -116,16 +118,23 @@ func serviceEnv(a *app.App, c *cobra.Command, configured map[string]string, leve
 	limitMemory()
 	metrics := newRegistry()
 	env := service.Env{
-		Client:  configured,
 		Listen:  net.Listen,
 		Logger:  serverLogger(a, level),
 		Metrics: metrics,
 		Memory:  newBudget(metrics),
 	}
 
+	err := chooseCluster(a, c, configured, &env)
+	return env, err
+}
+
+// chooseCluster sets how a service that runs alone connects.
+func chooseCluster(a *app.App, c *cobra.Command, configured map[string]string, env *service.Env) error {
+	env.Client = configured
+
 	// The file's credentials are for the file's brokers, and the profile's for the profile's.
 	if namesOwnBrokers(c, configured) {
-		return env, nil
+		return nil
 	}
 	chosen, err := a.ClientProperties()
 	maps.Copy(env.Client, chosen)
@@ -135,7 +144,7 @@ func serviceEnv(a *app.App, c *cobra.Command, configured map[string]string, leve
 		}
 		return app.Secret(value)
 	}
-	return env, err
+	return err
 }
 
 // namesOwnBrokers reports whether a service's properties choose the cluster, so that the profile does not apply.
@@ -183,7 +192,7 @@ func runAlone(c *cobra.Command, config *services.Config, env service.Env, prepar
 }
 
 // load waits until a service has read its state. If that fails for longer than timeout, it returns a failure that begins with what.
-func load(ctx context.Context, s services.Service, timeout time.Duration, what string) error {
+func load(ctx context.Context, s services.Service, kind services.Kind, timeout time.Duration, what string) error {
 	deadline := time.Now().Add(timeout)
 	for {
 		err := s.Load(ctx)
@@ -193,6 +202,9 @@ func load(ctx context.Context, s services.Service, timeout time.Duration, what s
 
 		// The brokers may be starting too.
 		f := failure.Wrap(err, "%s", what)
+		if errclass.IsDenial(err) && !kind.UsersOnly {
+			f.Try = role.Remedy(kind.Name, "")
+		}
 		if f.Code == failure.CodeAuth || time.Now().After(deadline) || !client.Sleep(ctx, loadRetryDelay) {
 			return f
 		}

@@ -112,16 +112,14 @@ func (s *beside) start(cfg nodeconfig.Config, i node.Info, log *slog.Logger, met
 			return stop, app.StartFailure(err, kind.Title, otherPort, "klamm.services without "+kind.Name)
 		}
 
-		s.mu.Lock()
-		s.instances = append(s.instances, instance)
-		s.mu.Unlock()
 		running.Go(func() { instance.Run(ctx) })
 	}
 	return stop, nil
 }
 
+// open opens the listeners of a service, which those after it may then use.
 func (s *beside) open(kind services.Kind, cfg nodeconfig.Config, i node.Info, env service.Env) (*services.Instance, error) {
-	config, err := kind.Parse(cfg.Services[kind.Name], s.process(cfg))
+	config, err := kind.Parse(nodefile.ServiceProperties(cfg, kind), s.process(cfg))
 	if err != nil {
 		return nil, err
 	}
@@ -143,9 +141,17 @@ func (s *beside) open(kind services.Kind, cfg nodeconfig.Config, i node.Info, en
 
 	instance, err := config.Open(env)
 	if errors.Is(err, service.ErrCertificate) {
-		return nil, fmt.Errorf("%w; %s has its own ssl keys, with the prefix %s", err, kind.Title, kind.Prefix()+kind.TLSPrefix)
+		return nil, fmt.Errorf("%w; the ssl keys of %s have the prefix %s", err, kind.Title, kind.Prefix()+kind.TLSPrefix)
 	}
-	return instance, err
+	if err != nil {
+		return nil, err
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.instances = append(s.instances, instance)
+	return instance, nil
 }
 
 // awaitIncarnation implements service.Env.AwaitIncarnation.
@@ -175,11 +181,29 @@ func (s *beside) process(cfg nodeconfig.Config) services.Process {
 			Dev:              s.dev,
 			Ephemeral:        s.ephemeral,
 			DataDir:          cfg.LogDirs[0],
+			Certificate:      nodeCertificate(cfg),
 			AwaitTopic:       s.awaitTopic,
 			AwaitDelayTopics: s.awaitDelayTopics,
 			URLs:             s.urls(),
 		},
 	}
+}
+
+// nodeCertificate returns the ssl keys with which the node serves clients, or nil. The keys that demand certificates from
+// clients are not among them, because the users of services log in with passwords or tokens.
+func nodeCertificate(cfg nodeconfig.Config) map[string]string {
+	i := slices.IndexFunc(cfg.Listeners, func(l nodeconfig.Listener) bool { return cfg.ForClients(l) && l.TLS() })
+	if i < 0 {
+		return nil
+	}
+
+	keys := map[string]string{}
+	for _, name := range service.SSLNames() {
+		if name != "ssl.client.auth" && !strings.HasPrefix(name, "ssl.truststore.") {
+			keys[name] = cfg.SSLValues(cfg.Listeners[i])(name)
+		}
+	}
+	return keys
 }
 
 func (s *beside) started() []*services.Instance {

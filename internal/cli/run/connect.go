@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/nodefile"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/connector"
+	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/foundation/properties"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/connect"
@@ -207,6 +208,12 @@ func (f *WorkerFlags) options(a *app.App, c *cobra.Command, file string, standal
 		if short, ok := strings.CutPrefix(key, services.Named(services.Connect).Prefix()); ok {
 			delete(values, key)
 			values[short] = value
+		}
+	}
+	if _, isSet := values[registryclient.KeyURL]; !isSet && !namesOwnBrokers(c, values) {
+		known, _ := a.Environment() // connecting to the cluster reports the same error
+		if url := known.Registry[registryclient.KeyURL]; url != "" && known.OwnRegistry {
+			values[registryclient.KeyURL] = url
 		}
 	}
 	if c.Flags().Changed("listen") {

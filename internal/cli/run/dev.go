@@ -168,11 +168,6 @@ func (d *dev) secureConfig(overrides []string) (cfg nodeconfig.Config, err error
 	settings := append(d.files.Settings(id, secure.Admin, ""), "admin.listener="+secure.Protocol+"://"+nodeconfig.DefaultAdminListener)
 	for _, kind := range services.All() {
 		settings = append(settings, kind.Prefix()+"listeners="+strings.Replace(kind.DefaultURL, "http:", "https:", 1))
-		for _, setting := range d.files.Settings(id, secure.Admin, "") {
-			if strings.HasPrefix(setting, "ssl.keystore.") {
-				settings = append(settings, kind.Prefix()+kind.TLSPrefix+setting)
-			}
-		}
 	}
 	return d.config(secure.Protocol+"://"+d.listen, append(settings, overrides...))
 }

@@ -16,7 +16,7 @@ import (
 // nodeFiles returns the paths with a node's data, and the configurations that name its keys. Connectors must reach neither.
 func nodeFiles(cfg nodeconfig.Config) (paths []string, configs []map[string]string) {
 	paths = append(slices.Clone(cfg.Dirs()), cfg.Services[services.SQL][sql.KeyStateDir])
-	configs = append(slices.Collect(maps.Values(cfg.Services)), cfg.Static)
+	configs = append(slices.Collect(maps.Values(cfg.Services)), cfg.Static, cfg.SharedServiceKeys)
 	return paths, configs
 }
 

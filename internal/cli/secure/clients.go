@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 
 	"github.com/klamm/klamm/internal/cli/app"
@@ -40,17 +41,37 @@ var templates embed.FS
 // only have older addresses.
 const writtenFile = ".written"
 
-// WriteClients writes the files for clients that connect to these brokers (host:port). Files that somebody has changed stay as they
-// are, unless force is set, and are returned.
+// WriteClients writes the files for clients that connect to these brokers (host:port): Admin's, and Developer's if the directory
+// has that user. Files that somebody has changed stay as they are, unless force is set, and are returned.
 func (d *Dir) WriteClients(brokers []string, force bool) (kept []string, err error) {
+	kept, err = d.writeClients(Admin, brokers, force)
+	if _, missing := os.Stat(d.PasswordFile(Developer)); err != nil || missing != nil {
+		return kept, err
+	}
+
+	if _, err = d.readPassword(Developer); err == nil {
+		err = update(filepath.Join(d.clientDir(Developer), authorityFile), d.ca, 0o644)
+	}
+	if err != nil {
+		return kept, failure.Input(err, "could not set up %s", d.clientDir(Developer))
+	}
+
+	more, err := d.writeClients(Developer, brokers, force)
+	return append(kept, more...), err
+}
+
+func (d *Dir) writeClients(user string, brokers []string, force bool) (kept []string, err error) {
+	login := d.login(user, brokers)
+	checksums := filepath.Join(login.Dir, writtenFile)
+
 	written := map[string]string{}
-	if text, err := keystore.ReadFile(d.clients(writtenFile)); err == nil {
+	if text, err := keystore.ReadFile(checksums); err == nil {
 		_ = json.Unmarshal(text, &written) // if it is damaged, all files count as changed
 	}
 	for _, c := range Clients() {
-		at := d.clients(c.File)
+		at := filepath.Join(login.Dir, c.File)
 		now, err := keystore.ReadFile(at)
-		text := d.client(c.File, brokers)
+		text := login.client(c.File)
 		sum := func(b []byte) string { return fmt.Sprintf("%x", sha256.Sum256(b)) }
 		switch {
 		case err == nil && !force && !bytes.Equal(now, text) && sum(now) != written[c.File]:
@@ -66,34 +87,45 @@ func (d *Dir) WriteClients(brokers []string, force bool) (kept []string, err err
 	}
 	text, err := json.Marshal(written)
 	if err == nil {
-		err = app.WriteFile(d.clients(writtenFile), text, 0o600)
+		err = app.WriteFile(checksums, text, 0o600)
 	}
 	if err != nil {
-		return kept, failure.Input(err, "could not write %s", d.clients(writtenFile))
+		return kept, failure.Input(err, "could not write %s", checksums)
 	}
 	return kept, nil
 }
 
-// client returns the content of a file for clients.
-func (d *Dir) client(name string, brokers []string) []byte {
-	l := Login{
-		Dir:         d.clients(""),
+// clientDir returns the directory with the files for the clients of Admin or Developer.
+func (d *Dir) clientDir(user string) string {
+	if user == Admin {
+		return d.clients("")
+	}
+	return filepath.Join(d.Path, user)
+}
+
+// login returns how Admin or Developer connects.
+func (d *Dir) login(user string, brokers []string) Login {
+	return Login{
+		Dir:         d.clientDir(user),
 		Brokers:     brokers,
-		User:        Admin,
-		Password:    d.passwords[Admin],
-		Mechanism:   "SCRAM-SHA-512",
+		User:        user,
+		Password:    d.passwords[user],
+		Mechanism:   Mechanism,
 		TLS:         true,
 		Authorities: d.ca,
 	}
-	return l.client(name)
 }
 
 // ClientFile returns the path of the file in dir with which klamm itself connects.
 func ClientFile(dir string) string { return filepath.Join(dir, clientsDir, "librdkafka.properties") }
 
-// Profile returns a profile with which klamm connects.
-func (d *Dir) Profile(brokers []string) app.Profile {
+// Profile returns a profile with which klamm connects as Admin or Developer.
+func (d *Dir) Profile(user string, brokers []string) app.Profile {
 	return app.Profile{Brokers: brokers, Properties: map[string]string{
-		"security.protocol": Protocol, "sasl.mechanism": "SCRAM-SHA-512", "sasl.username": Admin, "sasl.password": "file:" + d.clients(passwordFile), "ssl.ca.location": d.clients(authorityFile),
+		"security.protocol": Protocol,
+		"sasl.mechanism":    Mechanism,
+		"sasl.username":     user,
+		"sasl.password":     "file:" + d.PasswordFile(user),
+		"ssl.ca.location":   filepath.Join(d.clientDir(user), authorityFile),
 	}}
 }

@@ -28,22 +28,18 @@ import (
 // DefaultDir is the directory of klamm init --secure and klamm dev --secure, in the working directory.
 const DefaultDir = "klamm-secure"
 
-// The users that every cluster has.
-const (
-	Admin = "admin" // may do everything
-	Nodes = "node"  // the account with which nodes log in to each other
-)
-
 // Protocol is the security protocol of all listeners.
 const Protocol = "SASL_SSL"
+
+// Mechanism is the one with which all users log in.
+const Mechanism = "SCRAM-SHA-512"
 
 // The files of a directory. Those for clients have a directory of their own, so that it can be given to others.
 const (
 	authorityKey  = "ca.key"
-	nodesPassword = "node.password"
 	clientsDir    = "clients"
 	authorityFile = "ca.pem"   // for clients and nodes
-	passwordFile  = "password" // of Admin, for clients
+	passwordFile  = "password" // for clients
 	nodeFile      = "node.pem"
 	namesFile     = ".names" // of a node
 )
@@ -63,7 +59,8 @@ type Dir struct {
 	ca        []byte          // the authority's certificate in PEM format
 	authority authority
 	passwords map[string]string // by user
-	users     string            // for klamm.first.users
+	users     []string          // for klamm.first.users
+	roles     []string          // for klamm.first.roles
 }
 
 // Open opens a directory.
@@ -118,20 +115,14 @@ func (d *Dir) open() error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", filepath.Join(clientsDir, authorityFile), err)
 	}
-	random := func() ([]byte, error) { return []byte(rand.Text() + "\n"), nil }
-	for user, file := range map[string]string{Admin: d.clients(passwordFile), Nodes: filepath.Join(d.Path, nodesPassword)} {
-		text, made, err := create(file, 0o600, random)
-		if err == nil && len(strings.TrimSpace(string(text))) == 0 {
-			err = errors.New("the file is empty")
-		}
-		if err != nil {
-			return fmt.Errorf("the password of user %s: %w", user, err)
-		}
-		d.New = d.New || made && user == Admin
-		d.passwords[user] = strings.TrimSpace(string(text))
+
+	if _, err := d.readPassword(Nodes); err != nil {
+		return err
 	}
-	d.users, err = firstUser(Admin, d.passwords[Admin])
-	return err
+	if d.New, err = d.readPassword(Admin); err != nil {
+		return err
+	}
+	return d.addFirstUser(Admin)
 }
 
 // renewAuthority renews the authority's certificate as soon as a new node certificate would outlive it. The key stays the same, so clients and
@@ -175,25 +166,8 @@ func create(path string, mode fs.FileMode, content func() ([]byte, error)) (text
 	return text, true, nil
 }
 
-// firstUser returns a user for klamm.first.users.
-func firstUser(name, password string) (string, error) {
-	var list []string
-	for _, m := range []scram.Mechanism{scram.SHA256, scram.SHA512} {
-		salt := scram.NewSalt()
-		salted, err := m.Salted(password, salt, scram.LeastIterations)
-		if err != nil {
-			return "", err
-		}
-		list = append(list, name+"="+m.Text(m.Credential(salted, salt, scram.LeastIterations)))
-	}
-	return strings.Join(list, ";"), nil
-}
-
-// clients returns the path of a file for clients.
+// clients returns the path of a file for the administrator's clients.
 func (d *Dir) clients(name string) string { return filepath.Join(d.Path, clientsDir, name) }
-
-// Password returns the password of a user.
-func (d *Dir) Password(user string) string { return d.passwords[user] }
 
 // NodeDir returns the directory with the files of a node.
 func (d *Dir) NodeDir(id int32) string { return filepath.Join(d.Path, fmt.Sprintf("node-%d", id)) }
@@ -329,7 +303,7 @@ func LocalNames() []string {
 // as which it logs in to other nodes. It finds its certificates in the directory at, or where they are if at is empty.
 func (d *Dir) Settings(id int32, account, at string) []string {
 	at = cmp.Or(at, d.NodeDir(id))
-	return []string{
+	settings := []string{
 		"security.inter.broker.protocol=" + Protocol,
 		"ssl.keystore.location=" + filepath.Join(at, nodeFile),
 		"ssl.truststore.location=" + filepath.Join(at, authorityFile),
@@ -338,8 +312,12 @@ func (d *Dir) Settings(id int32, account, at string) []string {
 		fmt.Sprintf("listener.name.%s.%s.sasl.jaas.config=%s", strings.ToLower(Protocol), strings.ToLower(scram.SHA512.String()), d.jaas(account)),
 		"authorizer.class.name=" + acl.StandardAuthorizer,
 		fmt.Sprintf("super.users=User:%s;User:%s", Admin, Nodes),
-		"klamm.first.users=" + d.users,
+		"klamm.first.users=" + strings.Join(d.users, ";"),
 	}
+	if len(d.roles) > 0 {
+		settings = append(settings, "klamm.first.roles="+strings.Join(d.roles, ";"))
+	}
+	return settings
 }
 
 // jaas returns the line of JAAS configuration with which a user logs in.

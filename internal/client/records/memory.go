@@ -75,7 +75,6 @@ func (m *fetchMemory) options(cl *client.Client) []kgo.Opt {
 	}
 
 	return []kgo.Opt{
-		kgo.DialTLSConfig(nil), // dial has it
 		kgo.Dialer(chargingDial),
 		kgo.WithDecompressor(m),
 		kgo.WithHooks(m),

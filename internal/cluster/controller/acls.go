@@ -26,8 +26,7 @@ const clusterName = "kafka-cluster"
 func createACLs(req *wire.CreateAclsRequest) Decision {
 	return func(img *metadata.Image, env *Env) ([]metadata.Record, wire.Message, error) {
 		resp := &wire.CreateAclsResponse{Results: make([]wire.CreateAclsResponseAclCreationResult, len(req.Creations))}
-		wanted := map[wire.AccessControlEntryRecord]bool{}
-		var order []wire.AccessControlEntryRecord
+		var wanted []wire.AccessControlEntryRecord
 		for i := range req.Creations {
 			c := &req.Creations[i]
 			err := checkACL(img, c)
@@ -40,25 +39,33 @@ func createACLs(req *wire.CreateAclsRequest) Decision {
 			}
 			a := wire.AccessControlEntryRecord{ResourceType: c.ResourceType, ResourceName: c.ResourceName, PatternType: c.ResourcePatternType,
 				Principal: c.Principal, Host: c.Host, Operation: c.Operation, PermissionType: c.PermissionType}
-			if !wanted[a] {
-				wanted[a] = true
-				order = append(order, a)
-			}
+			wanted = append(wanted, a)
 		}
-		for a := range img.ACLs() {
-			same := *a
-			same.Id, same.Tags = wire.UUID{}, nil
-			delete(wanted, same)
-		}
-		var recs []metadata.Record
-		for _, a := range order {
-			if wanted[a] {
-				a.Id = env.newID()
-				recs = append(recs, &a)
-			}
-		}
-		return recs, resp, nil
+		return missingACLs(img, env, wanted), resp, nil
 	}
+}
+
+// missingACLs returns a record for each of some entries that does not exist yet, in their order.
+func missingACLs(img *metadata.Image, env *Env, wanted []wire.AccessControlEntryRecord) (recs []metadata.Record) {
+	missing := map[wire.AccessControlEntryRecord]bool{}
+	for _, a := range wanted {
+		missing[a] = true
+	}
+
+	for a := range img.ACLs() {
+		same := *a
+		same.Id, same.Tags = wire.UUID{}, nil
+		delete(missing, same)
+	}
+
+	for _, a := range wanted {
+		if missing[a] {
+			delete(missing, a)
+			a.Id = env.newID()
+			recs = append(recs, &a)
+		}
+	}
+	return recs
 }
 
 // checkACL returns an error if an access control entry makes no sense.

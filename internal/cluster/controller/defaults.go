@@ -61,7 +61,7 @@ func protectMoved(img *metadata.Image, env *Env, recs []metadata.Record) (more [
 // Activate returns what a new active controller writes first, or nothing. In the metadata of an older release it turns on
 // eligible leader replicas. The first controller of a cluster writes its file's min.insync.replicas, because from then on
 // the value comes from the metadata alone: brokers that disagreed on it could elect a leader that lacks records (KIP-966). It
-// also creates the first users.
+// also creates the first users and ACLs.
 func Activate(img *metadata.Image, env *Env) (recs []metadata.Record) {
 	first := len(img.Brokers()) == 0 && img.NumTopics() == 0
 	old := img.Feature(metadata.ELRFeature) == 0 && !env.choseMinISR(img)
@@ -73,6 +73,9 @@ func Activate(img *metadata.Image, env *Env) (recs []metadata.Record) {
 	}
 	if first && !hasUsers(img) {
 		recs = append(recs, env.FirstUsers...)
+	}
+	if first {
+		recs = append(recs, missingACLs(img, env, env.FirstACLs)...)
 	}
 	return recs
 }

@@ -29,6 +29,8 @@ type Env struct {
 	Defaults Defaults
 	// FirstUsers are the records of users to create together with a new cluster.
 	FirstUsers []metadata.Record
+	// FirstACLs are created together with a new cluster. They have no ids.
+	FirstACLs []wire.AccessControlEntryRecord
 	// NextOffset is the offset that the decision's record will get when there is only one. If there are
 	// several, a begin record comes first.
 	NextOffset int64

@@ -89,11 +89,12 @@ type Options struct {
 	// Descriptors are shared by the files of FS. They tell why a write hangs. It may be nil.
 	Descriptors *disk.Descriptors
 
-	// Keys, Static, Defaults and FirstUsers become part of controller.Env.
+	// Keys, Static, Defaults, FirstUsers and FirstACLs become part of controller.Env.
 	Keys       *config.Set
 	Static     map[string]string
 	Defaults   controller.Defaults
 	FirstUsers []metadata.Record
+	FirstACLs  []wire.AccessControlEntryRecord
 	// Seed is the seed of the controller's random source; 0 means a random one.
 	Seed uint64
 

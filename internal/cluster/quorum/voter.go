@@ -85,6 +85,7 @@ func (v *voter) init() error {
 	v.decider = decider{log: v.log, clock: v.opt.Clock, env: controller.Env{
 		Rand: rand.New(rand.NewPCG(seed, 0)), Sessions: new(controller.Sessions),
 		Keys: v.opt.Keys, Static: v.opt.Static, Defaults: v.opt.Defaults, FirstUsers: v.opt.FirstUsers,
+		FirstACLs: v.opt.FirstACLs,
 	}}
 	v.setStatus()
 	v.publish()

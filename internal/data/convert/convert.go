@@ -56,6 +56,7 @@ type Plugin struct {
 type settings struct {
 	connect.Config
 	defaults *connect.Defaults
+	home     HomeRegistry
 }
 
 // defaultsIf returns the converter's defaults if it replaces nulls, and otherwise nil. remedy is the setting that stops that.
@@ -93,11 +94,7 @@ func New(class string, properties map[string]string, isKey bool) (Converter, err
 
 // Configure is like New, for a caller that passes warnings on.
 func Configure(class string, properties map[string]string, isKey bool) (Configured, error) {
-	part := schema.Value
-	if isKey {
-		part = schema.Key
-	}
-	return open(class, properties, part, func(p Plugin) bool { return p.ForRecords })
+	return HomeRegistry{}.Configure(class, properties, isKey)
 }
 
 // NewJSON returns a JsonConverter that replaces nulls through defaults, or keeps them if that is nil.
@@ -111,10 +108,12 @@ func NewJSON(properties map[string]string, defaults *connect.Defaults) (Converte
 
 // ConfigureHeader returns a converter for headers.
 func ConfigureHeader(class string, properties map[string]string) (Configured, error) {
-	return open(class, properties, schema.Value, func(p Plugin) bool { return p.ForHeaders })
+	return HomeRegistry{}.open(class, properties, schema.Value, func(p Plugin) bool { return p.ForHeaders })
 }
 
-func open(class string, properties map[string]string, part schema.Part, usable func(Plugin) bool) (Configured, error) {
+func (h HomeRegistry) open(
+	class string, properties map[string]string, part schema.Part, usable func(Plugin) bool,
+) (Configured, error) {
 	var known []string
 	for _, p := range Plugins() {
 		if !usable(p) {
@@ -128,13 +127,13 @@ func open(class string, properties map[string]string, part schema.Part, usable f
 			known = append(known, short)
 			continue
 		}
-		config, err := p.Parse(properties)
+		config, err := p.Parse(h.complete(p, properties))
 		if err != nil {
 			return Configured{}, err
 		}
 
 		c := Configured{Warnings: config.Warnings(), Defaults: &connect.Defaults{}}
-		c.Converter, err = p.open(settings{config, c.Defaults}, part)
+		c.Converter, err = p.open(settings{config, c.Defaults, h}, part)
 		return c, err
 	}
 	return Configured{}, fmt.Errorf("the converter %q is unknown; use one of %s", class, strings.Join(known, ", "))
@@ -162,7 +161,7 @@ func (p Plugin) openWith(properties map[string]string, defaults *connect.Default
 	if err != nil {
 		return nil, err
 	}
-	return p.open(settings{config, defaults}, schema.Value)
+	return p.open(settings{Config: config, defaults: defaults}, schema.Value)
 }
 
 // CheckRegistry tries the connection to a converter's schema registry, if it uses one. It writes nothing.

@@ -71,7 +71,10 @@ func registryPlugin(class string, t schema.Type, newFormat func(settings) format
 		}
 	}
 	keys := append([]connect.Key{
-		{Name: registryclient.KeyURL, Type: connect.KeyList, Required: true, Importance: connect.High, Doc: "The URLs of the schema registry."},
+		{
+			Name: registryclient.KeyURL, Type: connect.KeyList, Required: true, Importance: connect.High,
+			Doc: "The URLs of the schema registry. By default the worker's, with the worker's login.",
+		},
 		{Name: registryclient.KeyLogin, Type: connect.KeyPassword, Doc: "NAME:PASSWORD for the registry."},
 		{Name: registryclient.KeyToken, Type: connect.KeyPassword, Doc: "A bearer token for the registry."},
 		{Name: "basic.auth.credentials.source", Values: []string{"URL", "USER_INFO"}, Doc: "Has no effect: both sources are read."},
@@ -85,7 +88,7 @@ func registryPlugin(class string, t schema.Type, newFormat func(settings) format
 		strategy(schema.Key), strategy(schema.Value),
 	}, own...)
 	open := func(config settings, part schema.Part) (Converter, error) {
-		return newRegistryConverter(config.Config, part, t, newFormat(config))
+		return newRegistryConverter(config.Config, config.home, part, t, newFormat(config))
 	}
 	definition := connect.Definition{Class: class, Keys: keys, Validate: checkRegistrySecurity}
 	return Plugin{Definition: definition, ForRecords: true, open: open}
@@ -96,9 +99,12 @@ func unsupportedFlag(name, value string) connect.Key {
 	return connect.Key{Name: name, Type: connect.KeyBoolean, Default: value, Unsupported: "only " + value + " is available"}
 }
 
-func newRegistryConverter(config connect.Config, part schema.Part, t schema.Type, f format) (Converter, error) {
+func newRegistryConverter(config connect.Config, home HomeRegistry, part schema.Part, t schema.Type, f format) (Converter, error) {
 	get := func(key string) string { return registryKey(config, key) }
 	options, err := registryconfig.Options(get, slog.New(slog.DiscardHandler))
+	if err == nil {
+		err = home.lend(config, &options)
+	}
 	if err != nil {
 		return nil, err
 	}

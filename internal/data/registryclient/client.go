@@ -62,7 +62,9 @@ func New(o Options) (*Client, error) {
 		}
 	}
 	if o.Transport == nil {
-		o.Transport = &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: o.TLS, IdleConnTimeout: 30 * time.Second}
+		direct := NewTransport()
+		direct.TLSClientConfig = o.TLS
+		o.Transport = direct
 	}
 	if o.RateLimitWait > 0 {
 		o.Transport = &limitedTransport{next: o.Transport, maxWait: o.RateLimitWait}
@@ -87,6 +89,20 @@ func New(o Options) (*Client, error) {
 		return nil, err
 	}
 	return &Client{cl}, nil
+}
+
+// NewTransport returns the transport that a client has by default.
+func NewTransport() *http.Transport {
+	return &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: 30 * time.Second}
+}
+
+// AllAmong reports whether there are URLs, and all of them are among those of one registry.
+func AllAmong(urls, known []string) bool {
+	isUnknown := func(text string) bool {
+		return !slices.ContainsFunc(known, func(k string) bool { return strings.TrimRight(k, "/") == strings.TrimRight(text, "/") })
+	}
+
+	return len(urls) > 0 && !slices.ContainsFunc(urls, isUnknown)
 }
 
 // keepTLS refuses a redirect from https to http, which would send the login without encryption.

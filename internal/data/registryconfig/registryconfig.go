@@ -43,6 +43,7 @@ func Options(get func(key string) string, log *slog.Logger) (registryclient.Opti
 	}
 
 	o.TLS = certificates.Client()
+	o.Transport = auth.NewTransport(registryclient.NewTransport(), certificates.Client)
 	return o, nil
 }
 

@@ -13,13 +13,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-var permanent = []error{
-	// Logins and rights.
-	kerr.SaslAuthenticationFailed,
+var denials = []error{
 	kerr.ClusterAuthorizationFailed,
 	kerr.GroupAuthorizationFailed,
 	kerr.TopicAuthorizationFailed,
 	kerr.TransactionalIDAuthorizationFailed,
+}
+
+// permanent has the permanent errors besides the denials.
+var permanent = []error{
+	kerr.SaslAuthenticationFailed,
 
 	// What the client writes.
 	kerr.InvalidRecord,
@@ -40,7 +43,14 @@ var permanent = []error{
 
 // IsPermanent reports whether err wraps a refusal that a new client would get too.
 func IsPermanent(err error) bool {
-	return slices.ContainsFunc(permanent, func(refusal error) bool { return errors.Is(err, refusal) })
+	return IsDenial(err) || isAmong(err, permanent)
+}
+
+// IsDenial reports whether err says that the client lacks a right.
+func IsDenial(err error) bool { return isAmong(err, denials) }
+
+func isAmong(err error, known []error) bool {
+	return slices.ContainsFunc(known, func(refusal error) bool { return errors.Is(err, refusal) })
 }
 
 // IsTransient reports whether a request may succeed if it is repeated: Kafka calls the error retriable, or it comes from the

@@ -7,6 +7,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cluster/bootstrap"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/sasl"
 	"github.com/klamm/klamm/internal/storage/objectstore"
@@ -60,6 +61,8 @@ type Config struct {
 	OpenListeners []string
 	// FirstUsers are created with a new cluster.
 	FirstUsers []User
+	// FirstACLs are created with a new cluster. They have no ids.
+	FirstACLs []acl.Entry
 	// LogDirs are the log directories, at least one.
 	LogDirs []string
 	// DirsByDefault says that nobody has named a directory for the node's data, so that LogDirs has Kafka's default in /tmp.
@@ -91,6 +94,8 @@ type Config struct {
 	DrainTimeout time.Duration
 	// Services holds the properties of each service that runs beside the node, without their prefix.
 	Services map[string]map[string]string
+	// SharedServiceKeys has the settings for all services, without SharedServicePrefix.
+	SharedServiceKeys map[string]string
 	// ServiceKeys are the keys that are set for services, including services that do not run.
 	ServiceKeys []PlacedKey
 	// Static holds the values of broker keys from the file, the environment and flags.

@@ -90,6 +90,7 @@ func ConfigKeys() []config.Key {
 			Doc: "The pages of the admin listener that need no login, if it has logins."},
 		{Name: keyFirstUsers, Scope: config.Broker, Kind: config.Password, Null: true, Check: func(v string) error { _, err := parseFirstUsers(v); return err },
 			Doc: "Users that a new cluster has from the beginning, with what a server keeps of their passwords. klamm init --secure writes it. Later, klamm user manages users, and the key has no effect."},
+		firstRolesKey(),
 		servicesKey(),
 		{Name: "listener.security.protocol.map", Scope: config.Broker, Kind: config.String, Default: "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT",
 			Doc: "The security protocol of each listener, as NAME:PROTOCOL."},

@@ -53,6 +53,7 @@ func differences() map[string]string {
 		"topic klamm.value.payload.validation":         "ours alone",
 		"broker klamm.client.metrics":                  "ours alone",
 		"broker klamm.admin.open.pages":                "ours alone",
+		"broker klamm.first.roles":                     "Kafka starts without ACLs",
 		"broker klamm.first.users":                     "Kafka's users are created by kafka-storage",
 		"broker klamm.unclean.recovery.timeout.ms":     "ours alone",
 		"broker klamm.slow.disk.set.aside.enable":      "ours alone",

@@ -59,6 +59,7 @@ func Read(s Source) (Config, error) {
 	}
 	r.resolve()
 	services, serviceKeys := r.services()
+	shared := r.sharedServiceKeys()
 	r.aliases()
 	r.check()
 	r.groups()
@@ -69,6 +70,7 @@ func Read(s Source) (Config, error) {
 		Static:        config.Static{},
 		AdminOptional: !r.isSet("admin.listener"),
 	}
+	cfg.SharedServiceKeys = shared
 	r.identity(&cfg)
 	r.listeners(&cfg)
 	r.admin(&cfg)
@@ -88,6 +90,7 @@ func Read(s Source) (Config, error) {
 		return Config{}, errors.Join(r.errs...)
 	}
 	cfg.FirstUsers, _ = parseFirstUsers(r.value(keyFirstUsers)) // check has refused errors
+	cfg.FirstACLs, _ = parseFirstRoles(r.value(KeyFirstRoles))
 	for k, p := range r.values {
 		cfg.Static[k] = p.value
 	}
@@ -176,7 +179,8 @@ func VariableOfKey(key string) string {
 // IsKey reports whether key belongs to a node, its config providers or its services.
 func IsKey(keys *config.Set, key string) bool {
 	_, known := keys.LookupListener(key)
-	return known || strings.HasPrefix(key, properties.KeyProviders+".") || ServiceOf(key) != ""
+	isShared := strings.HasPrefix(key, SharedServicePrefix)
+	return known || strings.HasPrefix(key, properties.KeyProviders+".") || ServiceOf(key) != "" || isShared
 }
 
 // environment adds the values of environment variables.

@@ -9,6 +9,9 @@ import (
 // KeyServices lists the services that run in the node's process.
 const KeyServices = "klamm.services"
 
+// SharedServicePrefix comes before the TLS and login settings of all services beside a node.
+const SharedServicePrefix = KeyServices + "."
+
 // ServiceNames returns what KeyServices may list. The table in package services has a row for each, but a node must not link that.
 func ServiceNames() []string {
 	return []string{"registry", "connect", "sql", "scheduler", "mirror", "console", "rest"}
@@ -22,7 +25,8 @@ func servicesKey() config.Key {
 		Name: KeyServices, Scope: config.Broker, Kind: config.List, Default: "", Check: config.ListOf(ServiceNames()...),
 		Since: "0.4",
 		Doc: "The services that run beside this node. The keys of each begin with klamm. and its name, " +
-			"as in klamm.connect.listeners.",
+			"as in klamm.connect.listeners. TLS and login settings for all of them begin with klamm.services., " +
+			"as in klamm.services.sasl.mechanism.",
 	}
 }
 
@@ -73,4 +77,21 @@ func (r *reader) services() (services map[string]map[string]string, keys []Place
 		delete(r.values, p.key)
 	}
 	return services, keys
+}
+
+// sharedServiceKeys removes the keys for all services from the values, and returns them for Config.SharedServiceKeys.
+func (r *reader) sharedServiceKeys() (shared map[string]string) {
+	for key, p := range r.values {
+		name, ok := strings.CutPrefix(key, SharedServicePrefix)
+		if !ok {
+			continue
+		}
+
+		if shared == nil {
+			shared = map[string]string{}
+		}
+		shared[name] = p.value
+		delete(r.values, key)
+	}
+	return shared
 }

@@ -8,7 +8,8 @@ import (
 )
 
 // Query has exactly one of its parts, and gets an [Answer] from any broker with a store; others answer INVALID_CONFIG. It
-// travels in the field tagged.Points of AlterPartitionReassignments, which needs alter on the cluster. A query for the
+// travels in the field tagged.Points of AlterPartitionReassignments, which needs alter on the cluster, or create to
+// take, verify and restore single topics from its own points. A query for the
 // status, or for the asked cluster's own list, may also travel in ListPartitionReassignments, which needs describe.
 type Query struct {
 	// Status asks for Answer.Status. It does not wait for the store.

@@ -55,12 +55,9 @@ func ParseOptions(properties map[string]string, prefix string, environ []string,
 			problems = append(problems, fmt.Errorf("%slisteners: %w", prefix, err))
 		}
 	}
-	// As in Java, the listeners use the client's ssl keys unless they have their own.
-	if o.HTTP.SSL = config.Prefixed("listeners.https."); len(o.HTTP.SSL) == 0 {
-		for key, value := range config.Prefixed("ssl.") {
-			o.HTTP.SSL["ssl."+key] = value
-		}
-	}
+	o.HTTP.SSL = map[string]string{}
+	maps.Copy(o.HTTP.SSL, config.Prefixed("listeners.https."))
+	o.HTTP.InheritSSL(config.Prefixed("")) // as in Java
 	o.HTTP.Login = config.Prefixed("login.")
 	for _, key := range slices.Sorted(maps.Keys(o.HTTP.Login)) {
 		if err := client.CheckProperty(key); err != nil {

@@ -85,3 +85,13 @@ func (o *Options) keys() service.Keys {
 
 	return slices.Concat(own, o.HTTP.OptionalListenerKeys(), service.RegistryAndClientKeys("", o.Registry, o.Client))
 }
+
+// FileProviders returns the properties with which mirrors can refer to secrets in files and directories.
+func FileProviders() map[string]string {
+	const classes = "org.apache.kafka.common.config.provider."
+	return map[string]string{
+		"config.providers":            "file,dir",
+		"config.providers.file.class": classes + "FileConfigProvider",
+		"config.providers.dir.class":  classes + "DirectoryConfigProvider",
+	}
+}

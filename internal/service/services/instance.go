@@ -2,12 +2,15 @@ package services
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/errclass"
+	"github.com/klamm/klamm/internal/security/role"
 	"github.com/klamm/klamm/internal/service"
 )
 
@@ -163,8 +166,23 @@ func (i *Instance) check(ctx context.Context) *service.Problem {
 		return &service.Problem{Reason: service.Restoring}
 	case current.isOutdated():
 		return &service.Problem{Reason: service.Starting}
+	case problem != nil:
+		return &service.Problem{Reason: problem.Reason, Cause: i.withRemedy(problem.Cause)}
 	}
-	return problem
+	return nil
+}
+
+// withRemedy adds the command that grants the service's role to an error about a missing right.
+func (i *Instance) withRemedy(err error) error {
+	if !errclass.IsDenial(err) || i.Kind.UsersOnly {
+		return err
+	}
+
+	user := ""
+	if config, err := i.clientConfig(); err == nil {
+		user = config.User()
+	}
+	return fmt.Errorf("%w; %s", err, role.Remedy(i.Kind.Name, user))
 }
 
 // clientConfig returns how the instance connects for its own requests.

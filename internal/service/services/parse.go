@@ -1,6 +1,7 @@
 package services
 
 import (
+	"maps"
 	"path/filepath"
 	"strconv"
 
@@ -18,8 +19,8 @@ import (
 	"github.com/klamm/klamm/internal/service/sql"
 )
 
-// devSQLState is the directory in the data of klamm dev that holds the state of persistent queries.
-const devSQLState = ".sql"
+// SQLStateDir is the directory in the data of a node in which klamm dev and klamm init keep the state of queries.
+const SQLStateDir = ".sql"
 
 func parseRegistry(properties map[string]string, prefix string, _ Process) (*Config, error) {
 	o, err := registry.ParseOptions(properties, prefix)
@@ -32,10 +33,14 @@ func parseRegistry(properties map[string]string, prefix string, _ Process) (*Con
 }
 
 func connectDefaults(n *Node) map[string]string {
-	if n.Dev {
-		return map[string]string{"allowed.paths": "."}
+	properties := map[string]string{}
+	if url := n.URLs[Registry]; url != "" {
+		properties[registryclient.KeyURL] = url
 	}
-	return map[string]string{}
+	if n.Dev {
+		properties["allowed.paths"] = "."
+	}
+	return properties
 }
 
 func parseConnect(properties map[string]string, prefix string, p Process) (*Config, error) {
@@ -73,7 +78,7 @@ func Worker(o connect.Options) *Config {
 func sqlDefaults(n *Node) map[string]string {
 	properties := map[string]string{sql.KeyRegistryURL: n.URLs[Registry], sql.KeyConnectURL: n.URLs[Connect]}
 	if n.Dev {
-		properties[sql.KeyStateDir] = filepath.Join(n.DataDir, devSQLState)
+		properties[sql.KeyStateDir] = filepath.Join(n.DataDir, SQLStateDir)
 	}
 	return properties
 }
@@ -126,11 +131,8 @@ func parseScheduler(properties map[string]string, prefix string, p Process) (*Co
 func mirrorDefaults(n *Node) map[string]string {
 	properties := map[string]string{registryclient.KeyURL: n.URLs[Registry]}
 	if n.Dev {
-		const classes = "org.apache.kafka.common.config.provider."
 		properties[mirror.KeyAllowedPaths] = "."
-		properties["config.providers"] = "file,dir"
-		properties["config.providers.file.class"] = classes + "FileConfigProvider"
-		properties["config.providers.dir.class"] = classes + "DirectoryConfigProvider"
+		maps.Copy(properties, mirror.FileProviders())
 	}
 	return properties
 }

@@ -42,6 +42,8 @@ type Node struct {
 	Ephemeral bool
 	// DataDir is its first log directory.
 	DataDir string
+	// Certificate has the ssl keys of the node's certificate, which serves the https listeners that have none. It may be nil.
+	Certificate map[string]string
 	// AwaitTopic returns nil once a topic exists.
 	AwaitTopic func(ctx context.Context, name string) error
 	// AwaitDelayTopics returns the delay topics once they differ from known.

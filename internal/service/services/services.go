@@ -34,8 +34,8 @@ const (
 	REST      = "rest"
 )
 
-// httpsKeys is where most services take the certificate of their listeners.
-const httpsKeys = "listeners.https."
+// HTTPSPrefix is where most services take the certificate of their listeners.
+const HTTPSPrefix = "listeners.https."
 
 // Kind is a row of the table.
 type Kind struct {
@@ -82,7 +82,7 @@ func All() []Kind {
 			Label:            "Connect",
 			Since:            "0.4",
 			DefaultURL:       connect.DefaultURL,
-			TLSPrefix:        httpsKeys,
+			TLSPrefix:        HTTPSPrefix,
 			ProcessesRecords: true,
 			Keys:             connect.Keys,
 			defaults:         connectDefaults,
@@ -94,7 +94,7 @@ func All() []Kind {
 			Label:            "SQL",
 			Since:            "0.4",
 			DefaultURL:       sql.DefaultURL,
-			TLSPrefix:        httpsKeys,
+			TLSPrefix:        HTTPSPrefix,
 			ProcessesRecords: true,
 			Keys:             sql.Keys,
 			defaults:         sqlDefaults,
@@ -105,7 +105,7 @@ func All() []Kind {
 			Title:     "the scheduler",
 			Label:     "Scheduler",
 			Since:     "0.5",
-			TLSPrefix: httpsKeys,
+			TLSPrefix: HTTPSPrefix,
 			Keys:      scheduler.Keys,
 			parse:     parseScheduler,
 		},
@@ -114,7 +114,7 @@ func All() []Kind {
 			Title:     "the mirror service",
 			Label:     "Mirror",
 			Since:     "0.6",
-			TLSPrefix: httpsKeys,
+			TLSPrefix: HTTPSPrefix,
 			Keys:      mirror.Keys,
 			defaults:  mirrorDefaults,
 			parse:     parseMirror,
@@ -125,7 +125,7 @@ func All() []Kind {
 			Label:      "Console",
 			Since:      "0.4",
 			DefaultURL: console.DefaultURL,
-			TLSPrefix:  httpsKeys,
+			TLSPrefix:  HTTPSPrefix,
 			UsersOnly:  true,
 			Stateless:  true,
 			Keys:       console.Keys,
@@ -139,7 +139,7 @@ func All() []Kind {
 			Label:            "REST",
 			Since:            "0.5",
 			DefaultURL:       restproxy.DefaultURL,
-			TLSPrefix:        httpsKeys,
+			TLSPrefix:        HTTPSPrefix,
 			UsersOnly:        true,
 			ProcessesRecords: true,
 			Keys:             restproxy.Keys,
@@ -187,6 +187,11 @@ func (k Kind) Parse(properties map[string]string, p Process) (*Config, error) {
 	}
 	if p.Node != nil && c.Client["bootstrap.servers"] == "" { // otherwise it may serve another cluster
 		c.node = reports.NodeInstance(p.Node.ID)
+	}
+
+	c.HTTP.InheritSSL(properties)
+	if p.Node != nil {
+		c.HTTP.InheritSSL(p.Node.Certificate)
 	}
 
 	c.Kind = k

@@ -3,7 +3,6 @@ package sql
 import (
 	"cmp"
 	"context"
-	"strings"
 
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service"
@@ -76,13 +75,7 @@ func ParseOptions(properties map[string]string, prefix string) (Options, error) 
 	warnings, err := keys.Parse(properties, prefix, o.setSetting)
 	o.Warnings = warnings
 
-	if len(o.HTTP.SSL) == 0 { // as in ksqlDB, the listeners and the client share the ssl keys
-		for key, value := range properties {
-			if strings.HasPrefix(key, "ssl.") {
-				o.HTTP.SSL[key] = strings.TrimSpace(value)
-			}
-		}
-	}
+	o.HTTP.InheritSSL(properties)                                                             // as in ksqlDB
 	if o.Postgres.AnyPort && len(o.HTTP.Listeners) > 0 && o.HTTP.Listeners[0].Port() == "0" { // this server wants no fixed port
 		o.Postgres.Addr = "127.0.0.1:0"
 	}

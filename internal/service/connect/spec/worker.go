@@ -8,9 +8,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/data/convert"
+	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/foundation/properties"
 	"github.com/klamm/klamm/internal/service/secrets"
 )
@@ -79,7 +82,7 @@ func ParseWorker(values map[string]string, prefix string, environ []string) (*Wo
 	}
 	problems = slices.DeleteFunc(problems, w.leftToJava)
 	if len(problems) == 0 {
-		problems = slices.DeleteFunc(new(Connector).setConverters(connect.Config{}, config), w.leftToJava)
+		problems = slices.DeleteFunc((&Connector{Worker: w}).setConverters(connect.Config{}, config), w.leftToJava)
 	}
 
 	scrubber := secrets.NewScrubber(w.secrets())
@@ -135,6 +138,26 @@ func (w *Worker) providers() *properties.Providers {
 	return properties.NewProviders(w.Config.String, w.Environ)
 }
 
+// homeRegistry returns the schema registry that converters use by default.
+func (w *Worker) homeRegistry() convert.HomeRegistry {
+	connection := func() (registryclient.Options, error) {
+		cluster, err := client.NewConfig(w.Client, w.Secret)
+		if err != nil {
+			return registryclient.Options{}, err
+		}
+
+		own := map[string]string{}
+		for name, value := range w.Client {
+			if short, ok := client.RegistryProperty(name); ok {
+				own[short] = value
+			}
+		}
+		return cluster.Registry(own, true)
+	}
+
+	return convert.HomeRegistry{URLs: w.Config.List(registryclient.KeyURL), Connection: sync.OnceValues(connection)}
+}
+
 // setConverters takes a converter's keys from the configuration that names its class, as Java does.
 func (c *Connector) setConverters(own, worker connect.Config) (problems []*connect.KeyError) {
 	choose := func(key string, chosen *Converter, build func(class string, props map[string]string) (convert.Configured, error)) {
@@ -171,11 +194,13 @@ func (c *Connector) setConverters(own, worker connect.Config) (problems []*conne
 			problems = append(problems, &connect.KeyError{Key: strings.TrimSuffix(key+"."+p.Key, "."), Reason: p.Reason})
 		}
 	}
+
+	registry := c.Worker.homeRegistry()
 	choose("key.converter", &c.Key, func(class string, props map[string]string) (convert.Configured, error) {
-		return convert.Configure(class, props, true)
+		return registry.Configure(class, props, true)
 	})
 	choose("value.converter", &c.Value, func(class string, props map[string]string) (convert.Configured, error) {
-		return convert.Configure(class, props, false)
+		return registry.Configure(class, props, false)
 	})
 	choose("header.converter", &c.Header, convert.ConfigureHeader)
 	return problems

@@ -8,6 +8,7 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/data/convert"
+	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/service"
 )
@@ -110,6 +111,7 @@ func keyGroups() []keyGroup {
 	return []keyGroup{
 		{keys: listenerKeys()},
 		{keys: connectorDefaultKeys()},
+		{keys: registryKeys(), since: "0.8"},
 		{keys: policyKeys()},
 		{keys: limitKeys(), since: "0.5"},
 		{keys: groupKeys()},
@@ -167,6 +169,14 @@ func connectorDefaultKeys() []connect.Key {
 		millis("offset.flush.interval.ms", "1000", 0, "How often sinks commit their offsets."),
 		millis("task.shutdown.graceful.timeout.ms", "5000", 0, "How long a task that stops may take for its last commit."),
 	}
+}
+
+func registryKeys() []connect.Key {
+	return []connect.Key{{
+		Name: registryclient.KeyURL, Type: connect.KeyList,
+		Doc: "The URLs of the schema registry that converters use unless they name another, with the worker's login and " +
+			"certificates. By default, the profile's, or the one in the same process.",
+	}}
 }
 
 func policyKeys() []connect.Key {

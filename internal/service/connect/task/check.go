@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/data/convert"
 	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/security/role"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 )
 
@@ -203,8 +204,8 @@ func (k Check) checkRights(ctx context.Context, c *spec.Connector, kind string, 
 			}
 			lacks := t.AuthorizedOperations >= 0 && t.AuthorizedOperations&(1<<operation) == 0 // negative if the broker does not say
 			if lacks || t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
-				return fmt.Errorf("the connector's %s lacks the right %s on topic %s; see klamm acl grant --help",
-					kind, operation, client.Deref(t.Topic))
+				return fmt.Errorf("the connector's %s lacks the right %s on topic %s; allow that, or %s",
+					kind, operation, client.Deref(t.Topic), role.Remedy(role.Connect, cl.Config.User()))
 			}
 		}
 		return nil

@@ -77,7 +77,7 @@ func (s *Supervisor) Serve(o *engine.Options) {
 	o.StateOf = s.StateOf
 	o.StoppedAt = s.stoppedAt
 	o.MissingRight = s.missingRight
-	o.CheckOwner = s.CheckOwner
+	o.CheckOwner = s.admit
 	o.OwnClient = s.OwnClient
 	o.IndexOf = s.indexOf
 }
