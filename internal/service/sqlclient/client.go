@@ -202,7 +202,7 @@ func (c *Client) change(ctx context.Context, statement syntax.Text, to Receiver)
 	if err := json.NewDecoder(io.LimitReader(body, maxAnswerBytes)).Decode(&entities); err != nil {
 		return c.garbled(ctx, err)
 	}
-	if len(entities) == 0 { // INSERT VALUES
+	if len(entities) == 0 { // ksqlDB answers INSERT VALUES with nothing
 		to.Say("Done.")
 	}
 	for _, e := range entities {

@@ -170,7 +170,8 @@ func (c *call) runStatement(ctx context.Context, text syntax.Text) (entity any, 
 		return nil, &apiError{status: http.StatusBadRequest, code: codeQueryEndpoint, err: err}
 	}
 	result, err := c.Execute(ctx, statement, nil)
-	if listing, ok := result.(engine.Listing); ok && c.r.URL.Query().Get("table") == "true" {
+	isForKlamm := c.r.URL.Query().Get("table") == "true" // which shows more than ksqlDB's clients expect
+	if listing, ok := result.(engine.Listing); ok && isForKlamm {
 		return withTable(listing)
 	}
 	status, ok := result.(*engine.Status)
@@ -183,7 +184,7 @@ func (c *call) runStatement(ctx context.Context, text syntax.Text) (entity any, 
 			"commandStatus": commandStatus(status.Message, status.QueryID), "warnings": c.takeWarnings(status.Warnings),
 		}, nil
 	}
-	if _, isSet := statement.Statement.(*syntax.Set); isSet && len(status.Warnings) == 0 || status.Rows > 0 {
+	if _, isSet := statement.Statement.(*syntax.Set); isSet && len(status.Warnings) == 0 || status.Rows > 0 && !isForKlamm {
 		c.warn(status.Warnings...)
 		return nil, nil
 	}
