@@ -51,6 +51,9 @@ tls:
   clientAuth: "" # whether clients need a certificate: required, requested or none. Without a value, only if they do not log in
   issuer: {} # of cert-manager, such as {name: klamm-ca, kind: Issuer}. It then writes tls.secret and tls.servicesSecret
 
+# A first install must say who may use the cluster: by sasl.secret, by client certificates, or by networkPolicy.clients.
+insecure: false # true admits every pod instead
+
 sasl:
   # A secret with a key "password". Clients then log in with SCRAM-SHA-512, and a new cluster has this user from the beginning.
   secret: ""
@@ -92,7 +95,7 @@ registry: # port 8081
   replicas: 1
   config: {} # keys of its own file, without the prefix klamm.registry.
   env: []
-  sasl: {} # its own user, as in sasl above. Without one it is sasl.user, who may do everything
+  sasl: {} # its own user, as in sasl above, which a new cluster gets with the service's role. Without one it is sasl.user
   resources:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 512Mi}

@@ -41,6 +41,25 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- if or (not .Values.tls.secret) (and (not .Values.sasl.secret) (ne (include "klamm.clientAuth" .) "required")) }}open{{ end }}
 {{- end }}
 
+{{- /* Refuses a new cluster that every pod could use, unless that is meant. A running one keeps its clients. */}}
+{{- define "klamm.checkAdmission" -}}
+{{- $certificates := and .Values.tls.secret (eq (include "klamm.clientAuth" .) "required") }}
+{{- $policy := and .Values.networkPolicy.enabled .Values.networkPolicy.clients }}
+{{- if and .Release.IsInstall (not (or .Values.sasl.secret $certificates $policy .Values.insecure)) }}
+{{- fail "every pod could read, change and delete all data; set sasl.secret, tls.secret or networkPolicy.clients, or insecure=true" }}
+{{- end }}
+{{- end }}
+
+{{- /* The sasl values of the enabled services that have their own user, by service, as YAML. */}}
+{{- define "klamm.serviceUsers" -}}
+{{- range $name, $port := include "klamm.services" . | fromYaml }}
+{{- $sasl := (index $.Values $name).sasl | default dict }}
+{{- if and $.Values.sasl.secret $sasl.secret (ne $sasl.user $.Values.sasl.user) (not (has $name (list "console" "rest"))) }}
+{{ $name }}: {{ toJson $sasl }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- /* Not empty if an authorizer would refuse the nodes, which are anonymous without TLS, and the user has not seen to that. */}}
 {{- define "klamm.nodesLackRights" -}}
 {{- $config := .Values.config | default dict }}
@@ -78,6 +97,11 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- $super = prepend $super (printf "User:%s" .Values.sasl.user) }}
 {{- $_ := set $c "sasl.enabled.mechanisms" "SCRAM-SHA-512" }}
 {{- end }}
+{{- $roles := list }}
+{{- range $name, $sasl := include "klamm.serviceUsers" . | fromYaml }}
+{{- $roles = append $roles (printf "%s=%s" $sasl.user $name) }}
+{{- end }}
+{{- with $roles }}{{ $_ := set $c "klamm.first.roles" (join ";" .) }}{{ end }}
 {{- if .Values.tls.secret }}
 {{- $super = prepend $super (printf "User:%s" .Values.tls.principal) }}
 {{- $_ := set $c "ssl.keystore.location" (printf "/etc/klamm/tls/%s" .Values.tls.keystore) }}

@@ -17,6 +17,7 @@
 {{- $_ := set $urls $name (printf "%s://%s-%s:%d" $scheme $.Release.Name $name (int $port)) }}
 {{- end }}
 {{- $links := dict
+  "connect" (dict "registry" "schema.registry.url")
   "sql" (dict "registry" "ksql.schema.registry.url" "connect" "ksql.connect.url")
   "mirror" (dict "registry" "schema.registry.url")
   "rest" (dict "registry" "schema.registry.url")

@@ -1,6 +1,7 @@
 {{- $template := include "klamm.nodeTemplate" . }}
 {{- include "klamm.checkUpgrade" (dict "root" . "checksum" (sha256sum $template)) }}
 {{- include "klamm.checkClaims" . }}
+{{- include "klamm.checkAdmission" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -100,12 +101,15 @@ initContainers:
       - {name: kubernetes, mountPath: /etc/klamm/kubernetes, readOnly: true}
 {{- end }}
 {{- if .Values.sasl.secret }}
-  - name: first-user # of a new cluster; nothing happens if the node has data
+  - name: first-user # the users of a new cluster; nothing happens if the node has data
     image: {{ $image | quote }}
     command:
       - sh
       - -c
       - test -e /var/lib/klamm/data/meta.properties || exec klamm format --config /etc/klamm/config/server.properties --add-scram "SCRAM-SHA-512=[name=$FIRST_USER,password=file:/etc/klamm/sasl/password]"
+        {{- range $name, $sasl := include "klamm.serviceUsers" . | fromYaml }}
+        --add-scram 'SCRAM-SHA-512=[name={{ $sasl.user }},password=file:/etc/klamm/sasl-{{ $name }}/password]'
+        {{- end }}
     env:
       - {name: FIRST_USER, value: {{ .Values.sasl.user | quote }}}
       {{- include "klamm.env" . | nindent 6 }}
@@ -114,6 +118,9 @@ initContainers:
     volumeMounts:
       {{- include "klamm.mounts" . | nindent 6 }}
       - {name: sasl, mountPath: /etc/klamm/sasl, readOnly: true}
+      {{- range $name, $sasl := include "klamm.serviceUsers" . | fromYaml }}
+      - {name: sasl-{{ $name }}, mountPath: /etc/klamm/sasl-{{ $name }}, readOnly: true}
+      {{- end }}
 {{- end }}
 {{- $scheme := ternary "HTTP" "HTTPS" (ne (include "klamm.open" .) "") }}
 {{- $start := ternary "sh, /etc/klamm/config/advertise, klamm" "klamm" (ne $external "") }}
@@ -164,6 +171,10 @@ volumes:
   {{- with .Values.sasl.secret }}
   - name: sasl
     secret: {secretName: {{ . }}, defaultMode: 0440}
+  {{- end }}
+  {{- range $name, $sasl := include "klamm.serviceUsers" . | fromYaml }}
+  - name: sasl-{{ $name }}
+    secret: {secretName: {{ $sasl.secret }}, defaultMode: 0440}
   {{- end }}
   {{- if $asksForRack }}
   - {name: rack, emptyDir: {}}
