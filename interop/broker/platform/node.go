@@ -3,12 +3,8 @@
 package main
 
 import (
-	"fmt"
 	"slices"
 )
-
-// scopeKey makes restore points cover all topics.
-const scopeKey = "klamm.backup.scope"
 
 // quickNodes make a node do in seconds what takes minutes by default.
 var quickNodes = []string{
@@ -50,9 +46,9 @@ func (s *site) startNode(id int) error {
 
 // configureNode writes a node's configuration, with the site's current services.
 func (s *site) configureNode(id int) error {
-	own := []string{"admin.listener=" + s.adminAddress(id), scopeKey + "=all"}
+	own := []string{"admin.listener=" + s.adminAddress(id)}
 	return s.WriteConfig(id, slices.Concat(own, quickNodes, s.serviceSettings(id))...)
 }
 
-// adminAddress returns where a node serves its metrics. The services have the ports below.
-func (s *site) adminAddress(id int) string { return fmt.Sprint("127.0.0.1:", s.Port+30+id) }
+// adminAddress returns where a node serves its metrics.
+func (s *site) adminAddress(id int) string { return s.listener(id, 0) }

@@ -152,10 +152,9 @@ func (r *run) prepareSite(ctx context.Context, name string) (*site, error) {
 	}
 
 	s := newSite(filepath.Join(r.dir, r.newName(name)), port, r.klamm, r.site.Store)
-	s.services = allServices
 	s.teamPassword = r.site.teamPassword
 
-	// Users keep their passwords, so the new site needs the administrator's and the nodes'.
+	// Users keep their passwords, so the new site needs those that klamm init has made.
 	if err := s.ShareSecrets(r.site.Site); err != nil {
 		return nil, err
 	}

@@ -20,21 +20,15 @@ const (
 	scheduler service = "scheduler"
 	rest      service = "rest"
 	console   service = "console"
-	// mirror runs only for a move or a failover, so it is not among allServices.
-	mirror service = "mirror"
+	mirror    service = "mirror"
 )
 
 var (
-	allServices = []service{registry, connect, sql, scheduler, rest, console}
-	// hosts are the nodes that have the services beside them.
+	// listeningServices have a REST API.
+	listeningServices = []service{registry, connect, sql, rest, console}
+	allServices       = append(slices.Clone(listeningServices), scheduler, mirror)
+	// hosts are the nodes whose services the shop and the operator use. They are never drained.
 	hosts = []int{1, 2}
-)
-
-const (
-	// servicesUser is the user of all services but the scheduler, which has the name and the rights from the manual.
-	servicesUser = "services"
-	// servicePassword is the password of both.
-	servicePassword = "platform-suite"
 )
 
 // urls returns where a service listens, on each host.
@@ -46,20 +40,27 @@ func (s *site) urls(of service) (urls []string) {
 	return urls
 }
 
-func (s *site) url(of service, host int) string {
-	return fmt.Sprintf("https://127.0.0.1:%d", s.Port+10*host+slices.Index(allServices, of))
+func (s *site) url(of service, id int) string {
+	return "https://" + s.listener(id, 1+slices.Index(listeningServices, of))
 }
 
-// serviceSettings returns the lines for the services beside a node.
-func (s *site) serviceSettings(id int) (lines []string) {
-	if !slices.Contains(hosts, id) || len(s.services) == 0 {
-		return nil
-	}
+// listener returns one of the addresses of a node, besides that for clients. The ports of klamm init may be another suite's.
+func (s *site) listener(id, number int) string {
+	return fmt.Sprint("127.0.0.1:", s.Port+maxNodes+1+(id-1)*(len(listeningServices)+1)+number)
+}
 
+// serviceSettings returns what the suite changes about the services in the files of klamm init: which ones run, their ports,
+// and some intervals. Their users, rights and certificates stay as they are.
+func (s *site) serviceSettings(id int) (lines []string) {
 	var names []string
 	for _, name := range s.services {
 		names = append(names, string(name))
-		for _, line := range s.settingsOf(name, id) {
+
+		own := slices.Concat(s.settingsOf(name, id), s.earlierSettings(name, id))
+		if slices.Contains(listeningServices, name) {
+			own = append(own, "listeners="+s.url(name, id))
+		}
+		for _, line := range own {
 			lines = append(lines, "klamm."+string(name)+"."+line)
 		}
 	}
@@ -69,14 +70,10 @@ func (s *site) serviceSettings(id int) (lines []string) {
 
 // settingsOf returns the settings of one service, without their prefix.
 func (s *site) settingsOf(name service, id int) []string {
-	certificate := "ssl.keystore.location=" + s.Path(rig.SecureDir, rig.NodeDir(id), "node.pem")
-	listener := []string{"listeners=" + s.url(name, id), "listeners.https." + certificate}
-
 	switch name {
-	case registry:
-		return append(rig.Login("kafkastore.", servicesUser, servicePassword), listener[0], certificate)
 	case connect:
-		return slices.Concat(listener, rig.Login("", servicesUser, servicePassword), []string{
+		return []string{
+			"schema.registry.url=" + strings.Join(s.urls(registry), ","),
 			"allowed.paths=" + s.Path(publicDir),
 			"offset.storage.partitions=2",
 			"status.storage.partitions=2",
@@ -84,18 +81,16 @@ func (s *site) settingsOf(name service, id int) []string {
 			"session.timeout.ms=3000",
 			"heartbeat.interval.ms=250",
 			"scheduled.rebalance.max.delay.ms=3000",
-		})
+		}
 	case sql:
-		return slices.Concat(listener, rig.Login("", servicesUser, servicePassword), []string{
+		return []string{
 			"klamm.postgres.listener=",
+			"ksql.advertised.listener=" + s.url(sql, id),
 			"ksql.streams.state.dir=" + s.Path(rig.NodeDir(id)+"-sql-state"),
-			"ksql.schema.registry.url=" + strings.Join(s.urls(registry), ","),
-		})
-	case scheduler:
-		return rig.Login("", string(scheduler), servicePassword)
+		}
 	case mirror:
-		return s.MirrorSettings()
+		return []string{"allowed.paths=" + s.SourcesDir()}
 	}
 
-	return listener // it has only its users' logins
+	return nil
 }

@@ -16,8 +16,6 @@ import (
 )
 
 const (
-	// publicDir has the files that connectors may read.
-	publicDir = "public"
 	// storageLimit is far above what the shop stores.
 	storageLimit = "10GB"
 
@@ -58,29 +56,25 @@ func (r *run) setUp(ctx context.Context) error {
 	return nil
 }
 
-// startPlatform starts the nodes, applies the files in cluster, and then adds the services.
+// startPlatform starts the nodes of klamm init with all services, and applies the files in cluster.
 func (r *run) startPlatform(ctx context.Context) error {
 	s := r.site
 	if err := s.WriteFiles(ctx, firstNodes); err != nil {
 		return err
 	}
-	if err := errors.Join(s.startCluster(ctx), s.WriteLines("service.password", servicePassword)); err != nil {
+
+	start := s.startCluster
+	if s.isEarlier() {
+		start = s.startEarlier
+	}
+	if err := start(ctx); err != nil {
 		return err
 	}
 
 	s.teamPassword = rand.Text()
 	apply := rig.From("apply.md", "apply", "-f", "cluster/access.yaml", "-f", "cluster/topics.yaml", "-f", "cluster/jobs.yaml")
 	apply.Env = []string{"PASSWORD=" + s.teamPassword}
-	if err := errors.Join(os.CopyFS(s.Dir, clusterFiles), s.Do(ctx, apply)); err != nil {
-		return err
-	}
-
-	s.services = allServices
-	return s.restartNodes(ctx, hosts...)
-}
-
-func grant(user, operations string, resources ...string) rig.Command {
-	return rig.From("acls.md", "acl grant", append([]string{user, operations}, resources...)...)
+	return errors.Join(os.CopyFS(s.Dir, clusterFiles), s.Do(ctx, apply))
 }
 
 func (r *run) startCapture(ctx context.Context) error {
@@ -159,14 +153,7 @@ func (r *run) createConnector(ctx context.Context, name string, settings ...stri
 		return err
 	}
 
-	common := []string{
-		"key.converter=StringConverter",
-		"value.converter=AvroConverter",
-		"value.converter.schema.registry.url=" + strings.Join(s.urls(registry), ","),
-		"value.converter.schema.registry.ssl.truststore.location=" + s.Path(publicDir, "ca.pem"),
-		"value.converter.basic.auth.credentials.source=USER_INFO",
-		"value.converter.basic.auth.user.info=" + servicesUser + ":" + servicePassword,
-	}
+	common := append(s.earlierConverter(), "key.converter=StringConverter", "value.converter=AvroConverter")
 
 	document := fmt.Sprintf("version: 1\nconnectors:\n  %s:\n    config:\n", name)
 	for _, setting := range slices.Concat(common, settings) {
@@ -175,14 +162,4 @@ func (r *run) createConnector(ctx context.Context, name string, settings ...stri
 	}
 
 	return s.apply(ctx, document)
-}
-
-// publishAuthority copies the authority's certificate to where connectors may read it.
-func (s *site) publishAuthority() error {
-	authority, err := os.ReadFile(s.Authority())
-	if err != nil {
-		return err
-	}
-
-	return errors.Join(os.MkdirAll(s.Path(publicDir), 0o700), os.WriteFile(s.Path(publicDir, "ca.pem"), authority, 0o600))
 }

@@ -22,7 +22,7 @@ const (
 type site struct {
 	*rig.Site
 
-	// services are those that start beside the hosts.
+	// services are those that start beside each node.
 	services []service
 	// teamPassword is the shop's.
 	teamPassword string
@@ -31,7 +31,9 @@ type site struct {
 }
 
 func newSite(dir string, port int, klamm, store string) *site {
-	return &site{Site: rig.NewSite(dir, port, klamm, store)}
+	s := &site{Site: rig.NewSite(dir, port, klamm, store), services: allServices}
+	s.WithServices = true
+	return s
 }
 
 // startCluster starts the first nodes, and waits for them.

@@ -28,14 +28,13 @@ func (r *run) declare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, secret := range []string{servicePassword, old.teamPassword, old.AdminPassword()} {
+	for _, secret := range []string{old.Password(string(connect)), old.teamPassword, old.AdminPassword()} {
 		if strings.Contains(exported, secret) {
 			return errors.New("the export has a password")
 		}
 	}
 
-	access, err := old.export(ctx, "--only", "teams,users,acls")
-	if err := errors.Join(err, old.apply(ctx, exported, "--check")); err != nil {
+	if err := old.apply(ctx, exported, "--check"); err != nil {
 		return err
 	}
 
@@ -45,16 +44,7 @@ func (r *run) declare(ctx context.Context) error {
 	}
 	defer s.kill()
 
-	// The services can log in once their users exist.
-	s.services = nil
 	if err := errors.Join(s.writeSecrets(r.jdbcURL()), s.publishAuthority(), s.startCluster(ctx)); err != nil {
-		return err
-	}
-	if err := s.apply(ctx, access, "--secrets", "secrets"); err != nil {
-		return err
-	}
-	s.services = allServices
-	if err := s.restartNodes(ctx, hosts...); err != nil {
 		return err
 	}
 
@@ -75,19 +65,20 @@ func (r *run) declare(ctx context.Context) error {
 
 // writeSecrets writes what an export hides.
 func (s *site) writeSecrets(jdbcURL string) (err error) {
-	const registryLogin = "value.converter.basic.auth.user.info"
-
-	for name, secrets := range map[string]map[string]string{
-		business.Team:     {"password": s.teamPassword},
-		servicesUser:      {"password": servicePassword},
-		string(scheduler): {"password": servicePassword},
-		capture:           {"database.password": databasePassword, registryLogin: servicesUser + ":" + servicePassword},
+	all := map[string]map[string]string{
+		business.Team: {"password": s.teamPassword},
+		capture:       {"database.password": databasePassword, registryLoginKey: s.registryLogin()},
 		sink: {
 			"connection.url":      jdbcURL,
 			"connection.password": databasePassword,
-			registryLogin:         servicesUser + ":" + servicePassword,
+			registryLoginKey:      s.registryLogin(),
 		},
-	} {
+	}
+	for _, user := range rig.RoleUsers {
+		all[user] = map[string]string{"password": s.Password(user)}
+	}
+
+	for name, secrets := range all {
 		err = errors.Join(err, os.MkdirAll(s.Path("secrets", name), 0o700))
 		for key, secret := range secrets {
 			err = errors.Join(err, os.WriteFile(s.Path("secrets", name, key), []byte(secret), 0o600))

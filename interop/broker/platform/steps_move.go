@@ -77,8 +77,8 @@ func (r *run) follow(ctx context.Context, old, s *site, create rig.Command) (err
 
 // addServices starts all services at a site that has only the mirror service.
 func (s *site) addServices(ctx context.Context) error {
-	s.services = append(slices.Clone(allServices), mirror)
-	return s.restartNodes(ctx, hosts...)
+	s.services = allServices
+	return s.restartNodes(ctx, s.IDs()...)
 }
 
 // awaitWellEnough waits until health warns of nothing at a site that only follows another.
@@ -99,7 +99,7 @@ func (s *site) stopWork(ctx context.Context, except ...service) error {
 	}
 
 	s.services = except
-	for _, id := range hosts {
+	for _, id := range s.IDs() {
 		s.Nodes[id].Stop()
 		if err := errors.Join(s.startNode(id), s.checkRuns(ctx)); err != nil {
 			return err

@@ -23,7 +23,7 @@ func (r *run) growAndDrain(ctx context.Context) error {
 		return err
 	}
 
-	return r.drain(ctx, firstNodes+r.rng.IntN(2)) // the others have the services
+	return r.drain(ctx, firstNodes+r.rng.IntN(2)) // the shop uses the others' services
 }
 
 func (r *run) grow(ctx context.Context, id int) error {
@@ -83,19 +83,19 @@ func (r *run) upgrade(ctx context.Context) error {
 	return s.Do(ctx, rig.From("upgrade.md", "cluster upgrade", "--dry-run"), rig.From("upgrade.md", "cluster upgrade"))
 }
 
-// forgetServices restarts the hosts without the services that run stored work. Health must name all that work.
+// forgetServices restarts the nodes without the services that run stored work. Health must name all that work.
 func (r *run) forgetServices(ctx context.Context) error {
 	s := r.site
 	s.services = slices.DeleteFunc(slices.Clone(allServices), func(name service) bool {
 		return name == connect || name == sql || name == scheduler
 	})
 
-	err := s.restartNodes(ctx, hosts...)
+	err := s.restartNodes(ctx, s.IDs()...)
 	if err == nil {
 		err = r.awaitLoud(ctx, "no worker runs .*"+capture+".*"+sink, "no SQL server runs .*TOTALS",
 			"no SQL server runs .*STANDINGS", "no scheduler serves")
 	}
 
 	s.services = allServices
-	return errors.Join(err, s.restartNodes(ctx, hosts...))
+	return errors.Join(err, s.restartNodes(ctx, s.IDs()...))
 }

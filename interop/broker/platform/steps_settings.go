@@ -34,17 +34,17 @@ func (r *run) changeSettings(ctx context.Context) error {
 	return r.withNodeKilled(ctx, func() error { return r.site.Do(ctx, commands...) })
 }
 
-// revokeRights takes the scheduler's permission on the queue away for a while. Health must name the topic.
+// revokeRights denies the scheduler a permission on the queue for a while. Health must name the topic.
 func (r *run) revokeRights(ctx context.Context) error {
-	queue := "topic:" + business.Jobs
-	if err := r.site.Do(ctx, rig.From("acls.md", "acl revoke", string(scheduler), "write", queue)); err != nil {
+	denial := []string{string(scheduler), "write", "topic:" + business.Jobs, "--deny"}
+	if err := r.site.Do(ctx, rig.From("acls.md", "acl grant", denial...)); err != nil {
 		return err
 	}
 
 	return errors.Join(
 		r.awaitLoud(ctx, "scheduler on node .*"+regexp.QuoteMeta(business.Jobs)+".*(?i:authoriz)"),
 		r.crashProgram(),
-		r.site.Do(ctx, grant(string(scheduler), "write", queue)),
+		r.site.Do(ctx, rig.From("acls.md", "acl revoke", denial...)),
 	)
 }
 

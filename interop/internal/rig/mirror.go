@@ -13,6 +13,9 @@ import (
 // sourcesDir has the secrets that the mirror service may read.
 const sourcesDir = "sources"
 
+// SourcesDir returns the directory with the secrets of WriteSource.
+func (s *Site) SourcesDir() string { return s.Path(sourcesDir) }
+
 // MirrorSettings returns the settings of a mirror service that can read the file of WriteSource, without their prefix.
 func (s *Site) MirrorSettings() []string {
 	return append(Login("", "admin", s.AdminPassword()),

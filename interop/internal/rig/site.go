@@ -17,11 +17,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/security/role"
 	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
 // SecureDir gets the files of klamm init --secure, and is the name of their profile.
 const SecureDir = "secure"
+
+// RoleUsers are the users that klamm init gives the role of their name, if it sets up all services.
+var RoleUsers = []string{role.Developer, role.Registry, role.Connect, role.SQL, role.Scheduler, role.Mirror}
 
 // Site is a cluster with its files. Its nodes have their addresses for good, so another cluster can replace a lost one.
 type Site struct {
@@ -32,6 +36,8 @@ type Site struct {
 
 	// Release is the binary with which a node starts.
 	Release string
+	// WithServices has klamm init set up all services.
+	WithServices bool
 	// Users is the line of klamm config users, or "".
 	Users string
 	// CommandTimeout guards against a command that hangs.
@@ -53,15 +59,18 @@ func NewSite(dir string, port int, klamm, store string) *Site {
 	}
 }
 
-// ShareSecrets gives a new site the passwords of the administrator and the nodes of an old one, whose users it is going to
-// take over. Call it before WriteFiles.
+// ShareSecrets gives a new site the passwords that klamm init has made for an old one, whose users it is going to take over.
+// Call it before WriteFiles.
 func (s *Site) ShareSecrets(old *Site) error {
-	if err := os.MkdirAll(s.Path(SecureDir, "clients"), 0o700); err != nil {
-		return err
-	}
+	for _, user := range append([]string{"admin", "node"}, RoleUsers...) {
+		if old.Password(user) == "" { // of a service that does not run
+			continue
+		}
 
-	for _, secret := range []string{"clients/password", "node.password"} {
-		if err := os.Link(old.Path(SecureDir, secret), s.Path(SecureDir, secret)); err != nil {
+		if err := os.MkdirAll(filepath.Dir(s.passwordFile(user)), 0o700); err != nil {
+			return err
+		}
+		if err := os.Link(old.passwordFile(user), s.passwordFile(user)); err != nil {
 			return err
 		}
 	}
@@ -87,6 +96,9 @@ func (s *Site) WriteFiles(ctx context.Context, nodes int) error {
 	}
 
 	args := []string{"--secure", "--dir", SecureDir}
+	if s.WithServices {
+		args = append(args, "--services", "all")
+	}
 	for id := 1; id <= nodes; id++ {
 		args = append(args, "--host", s.Address(id))
 	}
@@ -120,10 +132,23 @@ func (s *Site) Connect(ctx context.Context, options ...kgo.Opt) (*client.Client,
 	return config.Connect(ctx, options...)
 }
 
-// AdminPassword returns "" if the file is missing, and the login then fails.
-func (s *Site) AdminPassword() string {
-	password, _ := os.ReadFile(s.Path(SecureDir, "clients", "password"))
+// AdminPassword returns the administrator's Password.
+func (s *Site) AdminPassword() string { return s.Password("admin") }
+
+// Password returns the one that klamm init has made for a user, or "" if the file is missing. The login then fails.
+func (s *Site) Password(user string) string {
+	password, _ := os.ReadFile(s.passwordFile(user))
 	return strings.TrimSpace(string(password))
+}
+
+func (s *Site) passwordFile(user string) string {
+	switch user {
+	case "admin":
+		return s.Path(SecureDir, "clients", "password")
+	case role.Developer:
+		return s.Path(SecureDir, user, "password")
+	}
+	return s.Path(SecureDir, user+".password")
 }
 
 func (s *Site) clientProperties() string { return s.Path(SecureDir, "clients", "client.properties") }

@@ -192,6 +192,10 @@ var suites = []suite{
 		long:  []string{"DURATION=30m", "LAST=1626602c", "FAILOVERS=3"},
 	},
 	{
+		name: "secure", folder: "broker/secure", seconds: 45, klammOnly: true,
+		needs: []*need{linux, postgres},
+	},
+	{
 		name: "aged", folder: "broker/aged", seconds: 110, klammOnly: true, alone: true,
 		needs: []*need{linux},
 		long:  []string{"PERCENT=100", "COMPARE=true", "LAST=1626602c"},

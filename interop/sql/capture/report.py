@@ -63,7 +63,7 @@ class Report:
 
     def follow(self) -> None:
         """Runs the guide as it is printed."""
-        ports = {5432: POSTGRES, 5433: WIRE[1], 8081: REGISTRY[1]}
+        ports = {5432: POSTGRES, 5433: WIRE[1]}
         follow_guide(self.work, read_guide("docs/build/database-to-view.md", ports))
 
     def expire(self) -> None:
