@@ -14,18 +14,22 @@ import (
 // Check takes those steps of a node's start that depend only on its configuration and the files that this names: the client
 // of the store, the certificates, the logins and the admin listener. It returns the error with which the start would fail.
 //
-// It opens no directory. listen replaces the network.
+// It changes no file. listen replaces the network.
 func Check(cfg nodeconfig.Config, listen func(network, addr string) (net.Listener, error)) error {
 	loggers := newLoggers(slog.DiscardHandler)
 	e := environment{
-		cfg:     &cfg,
-		host:    OSHost(),
-		loggers: loggers,
-		log:     loggers.Logger("node"),
-		reg:     prometheus.NewRegistry(),
-		cluster: membership.NewCluster(&cfg),
+		cfg:      &cfg,
+		host:     OSHost(),
+		loggers:  loggers,
+		log:      loggers.Logger("node"),
+		reg:      prometheus.NewRegistry(),
+		identity: new(membership.Identity),
+		cluster:  membership.NewCluster(&cfg),
 	}
 
+	if err := CheckDirs(cfg, e.host); err != nil {
+		return err
+	}
 	if _, err := openStore(&cfg, e.host); err != nil {
 		return err
 	}

@@ -137,6 +137,9 @@ func grant(a *app.App) *cobra.Command {
 		if err := acls.CheckHost(*host); err != nil {
 			return app.Usage(c, "--from %v", err)
 		}
+		if err := acls.Check(entries...); err != nil {
+			return app.Usage(c, "%v", err)
+		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			if !*dryRun {
 				if err := acls.Create(ctx, cl, entries); err != nil {

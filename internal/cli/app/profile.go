@@ -144,7 +144,7 @@ func (p Profile) Check() error {
 	if !slices.Contains([]string{"", "red", "yellow", "green", "blue"}, p.Colour) {
 		return fmt.Errorf("colour %q is not red, yellow, green or blue", p.Colour)
 	}
-	for _, text := range config.SplitList(p.Connect + "," + p.SQL) {
+	for _, text := range slices.Concat(config.SplitList(p.Connect), config.SplitList(p.SQL)) {
 		if u, err := url.Parse(text); err != nil || u.Host == "" || u.User != nil || !strings.HasPrefix(u.Scheme, "http") {
 			return errors.New("the URLs of Connect and SQL must look like https://kafka-1:8083, without a login")
 		}

@@ -98,3 +98,28 @@ func TestLoginGoesOnlyToItsRegistry(t *testing.T) {
 		}
 	}
 }
+
+func TestAProfileNamesTheFirstWorkerAndServerThatListens(t *testing.T) {
+	profile := &Profile{
+		Brokers: []string{"localhost:1"},
+		Connect: "https://down.invalid:1,https://up.invalid:1,https://last.invalid:1",
+		SQL:     "https://down.invalid:2,https://down.invalid:3",
+	}
+	env := map[string]string{}
+	a := registryApp(t, env, profile, "")
+	a.Listens = func(addr string) bool { return !strings.HasPrefix(addr, "down") }
+
+	if e, err := a.Environment(); err != nil || e.Connect != "https://up.invalid:1" || e.SQL != "https://down.invalid:3" {
+		t.Errorf("%+v, %v", e, err)
+	}
+
+	env["KLAMM_SQL_SERVER"] = "https://variable.invalid"
+	if got := a.NamedSQLServer(); got != "https://variable.invalid" {
+		t.Error(got)
+	}
+
+	a.SetConnection("localhost:2", nil)
+	if got := a.namedWorker(); got != "" {
+		t.Errorf("other brokers have the profile's worker %s", got)
+	}
+}

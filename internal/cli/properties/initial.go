@@ -51,7 +51,7 @@ func sections() []section {
 			{"log.segment.bytes", "", ""}, {"message.max.bytes", "", ""}, {"compression.type", "", ""},
 		}},
 		{"Backups", []entry{
-			{points.KeyScope, points.ScopeAll, "It takes effect once the nodes have a store; docs/operate/backup.md shows how."},
+			{points.KeyScope, "", "It takes effect once the nodes have a store; docs/operate/backup.md shows how."},
 		}},
 		{"Consumer groups", []entry{{"offsets.retention.minutes", "", ""}, {"group.initial.rebalance.delay.ms", "", ""}, {"group.max.session.timeout.ms", "", ""}}},
 		{"Monitoring", []entry{{"klamm.slow.request.ms", "", ""}}},

@@ -39,6 +39,15 @@ func (p place) bound(usual int) string {
 	return net.JoinHostPort(host, strconv.Itoa(p.ports[usual]))
 }
 
+// private is like bound for a listener that only the node's own machine reaches.
+func (p place) private(usual int) string {
+	host := "127.0.0.1"
+	if ip := net.ParseIP(p.host); ip.IsLoopback() && ip.To4() != nil {
+		host = p.host
+	}
+	return net.JoinHostPort(host, strconv.Itoa(p.ports[usual]))
+}
+
 // url returns where others reach the https listener with some usual port.
 func (p place) url(usual int) string {
 	return "https://" + net.JoinHostPort(p.host, strconv.Itoa(p.ports[usual]))

@@ -235,7 +235,7 @@ func (i *initSecure) properties(d *secure.Dir, p platform, n place) []byte {
 	}
 
 	lines = append(lines,
-		fmt.Sprintf("admin.listener=%s://127.0.0.1:%d", secure.Protocol, n.ports[adminPort]),
+		"admin.listener="+secure.Protocol+"://"+n.private(adminPort),
 		"log.dirs="+data,
 		"auto.create.topics.enable=false",
 	)

@@ -80,7 +80,7 @@ func TestAMissingFileIsMadeAgain(t *testing.T) {
 		switch filepath.Base(name) {
 		case passwordFile:
 			want.admin = got.admin
-		case nodesPassword:
+		case "node.password":
 			want.nodes = got.nodes
 		case authorityFile:
 			if got.ca != want.ca && filepath.Base(filepath.Dir(name)) != clientsDir {

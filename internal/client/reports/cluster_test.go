@@ -52,6 +52,23 @@ func TestReadingDoesNotWaitWhileTheClocksAgree(t *testing.T) {
 	})
 }
 
+func TestAHeartbeatHasAllThatItsServiceReports(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1)
+		w := reports.NewWriter(c.config, "sql", "a")
+		defer w.Close()
+
+		if err := w.Write(t.Context(), reports.Report{URL: "https://a:8088", StateTopic: "commands"}); err != nil {
+			t.Fatal(err)
+		}
+
+		all, err := reports.Latest(t.Context(), c.cl)
+		if err != nil || len(all) != 1 || all[0].URL != "https://a:8088" || all[0].StateTopic != "commands" {
+			t.Errorf("%+v, %v", all, err)
+		}
+	})
+}
+
 func TestReadingLeavesHalfOfAShortTimeoutToItsCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1)

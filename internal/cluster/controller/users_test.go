@@ -72,3 +72,27 @@ func TestTheFirstUsersExistFromTheBeginning(t *testing.T) {
 		t.Error("a deleted user came back")
 	}
 }
+
+func TestTheFirstACLsExistOnceAndDoNotComeBack(t *testing.T) {
+	c := newCluster(t, 1)
+	entry := wire.AccessControlEntryRecord{
+		ResourceType: 2, ResourceName: "orders", PatternType: metadata.LiteralPattern, Principal: "User:ann", Host: "*",
+		Operation: 3, PermissionType: metadata.Allow,
+	}
+	c.env.FirstACLs = []wire.AccessControlEntryRecord{entry, entry}
+
+	// The first controller fails before any broker has registered.
+	c.apply(Activate(c.img, c.env))
+	c.apply(Activate(c.img, c.env))
+	created := slices.Collect(c.img.ACLs())
+	if len(created) != 1 {
+		t.Fatalf("the cluster has %d ACLs", len(created))
+	}
+
+	c.register(1, 1, -1, true, "")
+	c.apply([]metadata.Record{&wire.RemoveAccessControlEntryRecord{Id: created[0].Id}})
+	c.apply(Activate(c.img, c.env))
+	if len(slices.Collect(c.img.ACLs())) > 0 {
+		t.Error("a deleted ACL came back")
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/role"
@@ -35,6 +36,9 @@ func parseFirstRoles(value string) (all []acl.Entry, _ error) {
 		user = strings.TrimPrefix(strings.TrimSpace(user), "User:")
 		if !found || user == "" {
 			return nil, fmt.Errorf("%q is not USER=ROLE; separate users with semicolons", text)
+		}
+		if err := auth.CheckUser(user); err != nil {
+			return nil, err
 		}
 
 		r, err := role.Named(name)

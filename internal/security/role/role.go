@@ -94,9 +94,6 @@ func (r Role) Entries(principal string, targets ...string) ([]acl.Entry, error) 
 	return entries, nil
 }
 
-// Denials returns what the role denies, so that the patterns in its Grants do not reach the state of services.
-func (r Role) Denials() []Grant { return r.denials(r.Grants) }
-
 // grantsFor returns the role's own grants, and those for some targets.
 func (r Role) grantsFor(targets []string) ([]Grant, error) {
 	switch {

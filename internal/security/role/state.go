@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/klamm/klamm/internal/protocol/confidential"
 	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -11,7 +12,7 @@ import (
 // The topics in which services keep their state, with default settings.
 const (
 	schemasTopic   = "_schemas"
-	configTopics   = "connect-configs*" // Java's workers have a topic with a suffix
+	configTopics   = confidential.TopicPrefix + "*"
 	offsetsTopic   = "connect-offsets"
 	statusTopics   = "connect-status*"
 	frontiersTopic = "_klamm-frontiers"

@@ -9,8 +9,6 @@ services:
       KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: HOST:PLAINTEXT,DOCKER:PLAINTEXT
       KAFKA_INTER_BROKER_LISTENER_NAME: DOCKER
       KAFKA_ADMIN_LISTENER: 0.0.0.0:9644
-      # Once the node has a store, restore points include all topics.
-      KAFKA_KLAMM_BACKUP_SCOPE: all
     ports:
       # Only this machine can connect, because there is no authentication yet.
       - "127.0.0.1:9092:9092"
