@@ -23,6 +23,8 @@ func TestAPersistentQueryStopsWhenItsAuthorLosesARight(t *testing.T) {
 	c.revoke("bob", "alice", kadm.OpRead)
 	c.eventually("the first query stops", bob.shows("DESCRIBE copy EXTENDED", "User:bob, who may not read topic alice-sales"))
 	c.eventually("the second query stops", bob.shows("EXPLAIN MORE", "User:bob, who may not read topic alice-sales"))
+
+	s.want(bob.do("/query", script("SELECT * FROM copy")), "400 ", "the rows are not current", "may not read topic alice-sales")
 }
 
 func TestAUserWhoMayWriteNothingChangesNothing(t *testing.T) {

@@ -82,7 +82,8 @@ func TestMaterializedViewStopsWhileItsCreatorLacksARight(t *testing.T) {
 			reason := "User:bob, who may not " + strings.ToLower(op.String()) + " topic " + prefix
 			c.eventually("the view stops", alice.shows("DESCRIBE total", reason))
 			alice.run("INSERT INTO pay VALUES ('b', 2)")
-			s.want(alice.rows("TABLE total"), "[5]")
+			s.want(alice.do("/query", script("TABLE total")), "the rows are not current", reason)
+			s.want(alice.rows("SET 'klamm.fail.on.stale.rows'='false'; TABLE total"), "[5]")
 			s.want(s.do("/healthcheck", nil), "200 ", `"materializedViews":{"isHealthy":false}`)
 
 			c.allow("bob", prefix, op)

@@ -44,7 +44,7 @@ func (e *Engine) JobOf(q *catalog.Query) loss.Name {
 }
 
 // checkWriters returns an error if a plan reads, directly or not, the result of a persistent query that has stopped at a
-// loss. That result lacks everything since. A materialized view reports its own losses.
+// loss, or for lack of a right. That result lacks everything since. A materialized view reports its own losses.
 func (x *execution) checkWriters(p *plan.Plan) error {
 	writers := slices.DeleteFunc(writersOf(x.catalog, p), func(q *catalog.Query) bool { return q.Plan.View != nil })
 	if len(writers) == 0 || !p.Settings.Bool(settings.FailOnStaleRows) {
@@ -68,6 +68,11 @@ func (x *execution) checkWriters(p *plan.Plan) error {
 		if own := x.StoppedAt(q); own != nil {
 			return sqlstate.DataException.Errorf("%s is incomplete, because query %s has stopped at %s: %s; %s",
 				q.Plan.Sink.Noun(), q.ID, own.Position, own.Cause, own.Advice)
+		}
+
+		// Each server checks the rights of every query, so its own verdict is enough.
+		if stopped := x.StateOf(q).Stopped; !q.Paused && errors.Is(stopped, ErrForbidden) {
+			return errStale(fmt.Sprintf("query %s has stopped: %v", q.ID, stopped))
 		}
 	}
 

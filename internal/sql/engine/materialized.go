@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
@@ -110,7 +111,10 @@ func (q *Query) awaitViews(ctx context.Context) (views []awaitedView, _ error) {
 		now := cmp.Or(current.Queries[view.ID], view) // it has another application after a rebuild or a replacement
 		views = append(views, awaitedView{Query: now, progress: p, hasStopped: now.Paused || p.Failure != ""})
 
-		if err := q.watcher.obstacle(view, p); err != nil && p.Failure != "" && !now.Paused && q.needsCurrentRows() {
+		// A view that may no longer run cannot store that failure, because it may not write.
+		err = q.watcher.obstacle(view, p)
+		hasFailed := p.Failure != "" || errors.Is(err, ErrForbidden)
+		if err != nil && hasFailed && !now.Paused && q.needsCurrentRows() {
 			return nil, errStale(err.Error())
 		} else if err != nil {
 			notes = append(notes, "the rows may be old, because "+err.Error())
