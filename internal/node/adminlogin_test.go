@@ -121,7 +121,12 @@ func TestPagesOfTheAdminListenerNeedALogin(t *testing.T) {
 		t.Fatal(made, err)
 	}
 	check("/clients", "alice", "b", 200, `"clients":`)
-	check("/debug/pprof/cmdline", "alice", "b", 403, "klamm acl grant alice alter cluster")
+	check("/debug/pprof/cmdline", "alice", "b", 403, "klamm acl grant alice describe-configs cluster")
+	observer := kadm.NewACLs().Allow("User:alice").AllowHosts("*").Clusters().Operations(kadm.OpDescribeConfigs)
+	if made, err := kadm.NewClient(cl).CreateACLs(t.Context(), observer); err != nil || made[0].Err != nil {
+		t.Fatal(made, err)
+	}
+	check("/debug/logs", "alice", "b", 200, "audit_refused")
 	if text := n.said.String(); !strings.Contains(text, "audit_refused") || strings.Contains(text, "nobody:b") {
 		t.Errorf("the log has no refusal, or a password:\n%s", text)
 	}

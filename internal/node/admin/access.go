@@ -92,7 +92,11 @@ func (a access) Allowed(r *http.Request, who auth.Subject) bool {
 	if c == nil {
 		return who.IsAmong(a.superUsers)
 	}
-	return c.Authorizer.Allowed(who, httpserver.RemoteAddr(r), operation(r), auth.Cluster, auth.ClusterName)
+
+	allows := func(op auth.Operation) bool {
+		return c.Authorizer.Allowed(who, httpserver.RemoteAddr(r), op, auth.Cluster, auth.ClusterName)
+	}
+	return allows(operation(r)) || allows(auth.Alter) // who may change ACLs can get any right
 }
 
 // Refuse implements httpserver.Authorizer.
@@ -113,10 +117,11 @@ func (a access) Refuse(w http.ResponseWriter, r *http.Request, who auth.Subject)
 	http.Error(w, text, http.StatusForbidden)
 }
 
-// operation returns the permission on the cluster that a request needs.
+// operation returns the permission on the cluster that a request needs. The log and the profiles have no records, but they
+// tell more than a scraper of metrics should know.
 func operation(r *http.Request) auth.Operation {
 	if strings.HasPrefix(r.URL.Path, "/debug/") {
-		return auth.Alter
+		return auth.DescribeConfigs
 	}
 	return auth.Describe
 }
