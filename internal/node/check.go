@@ -1,8 +1,13 @@
 package node
 
 import (
+	"errors"
+	"fmt"
 	"log/slog"
 	"net"
+	"os"
+	"slices"
+	"syscall"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -30,6 +35,12 @@ func Check(cfg nodeconfig.Config, listen func(network, addr string) (net.Listene
 	if err := CheckDirs(cfg, e.host); err != nil {
 		return err
 	}
+	for _, dir := range slices.Concat(cfg.Dirs(), cfg.WALDirs) {
+		if err := checkIsDirectory(dir); err != nil {
+			return err
+		}
+	}
+
 	if _, err := openStore(&cfg, e.host); err != nil {
 		return err
 	}
@@ -48,4 +59,12 @@ func Check(cfg nodeconfig.Config, listen func(network, addr string) (net.Listene
 		Credentials: network.credentials,
 	})
 	return err
+}
+
+// checkIsDirectory refuses a path that is a file, or is below one. A node creates a directory that does not exist.
+func checkIsDirectory(path string) error {
+	if info, err := os.Stat(path); err == nil && !info.IsDir() || errors.Is(err, syscall.ENOTDIR) {
+		return fmt.Errorf("%s is a file or below one, so the node cannot keep data there; name a directory", path)
+	}
+	return nil
 }

@@ -22,10 +22,14 @@ func (d *doctor) checkConfig(c *cobra.Command, file string) error {
 	cfg, err := run.CheckNode(d.a, c, nodeconfig.Source{File: file, Environment: d.a.Environ, InsecureListen: true})
 	if err != nil {
 		f := failure.From(err)
-		if f.Code != failure.CodeConfig {
+		switch f.Code {
+		case failure.CodeConfig:
+			d.say(check{"config", bad, f.Why, "klamm config check " + file})
+		case failure.CodeStart:
+			d.say(check{"config", bad, f.What + "; " + f.Why, f.Try})
+		default:
 			return err
 		}
-		d.say(check{"config", bad, f.Why, "klamm config check " + file})
 		return nil
 	}
 	d.adopt(c, &cfg, file)

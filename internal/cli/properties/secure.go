@@ -243,11 +243,20 @@ func (i *initSecure) properties(d *secure.Dir, p platform, n place) []byte {
 		lines = append(lines, objectstore.KeyEnable+"=true", objectstore.KeyRoot+"="+i.tier)
 	}
 
-	lines = slices.Concat(lines, []string{""}, d.Settings(n.id, secure.Nodes, files), p.serviceSettings(d, n, files, data))
+	lines = slices.Concat(lines, []string{""}, d.Settings(n.id, secure.Nodes, files),
+		p.serviceSettings(d, n, sourcesDir(d, n), data))
 	if len(i.overrides) > 0 {
 		lines = slices.Concat(lines, []string{"", "# From --override. If a key is repeated, the last value wins."}, i.overrides)
 	}
 	return []byte(strings.ReplaceAll(strings.Join(lines, "\n"), `\`, `\\`) + "\n")
+}
+
+// sourcesDir returns where mirrors find the secrets of their sources. They may use nothing in the directory with the authority.
+func sourcesDir(d *secure.Dir, n place) string {
+	if n.local() {
+		return d.Path + "-sources"
+	}
+	return installed + "/sources"
 }
 
 // next saves the profiles, and says what to do with the files.
@@ -279,6 +288,10 @@ func (i *initSecure) next(d *secure.Dir, p platform, lateUsers []string) error {
 	for _, user := range lateUsers {
 		a.Say("if the cluster has run before: klamm user add %[1]s --password file:%[2]s --profile %[3]s && "+
 			"klamm acl grant %[1]s --role %[1]s --profile %[3]s", user, i.shown(d, d.PasswordFile(user)), name)
+	}
+
+	if slices.Contains(p.users(), services.Mirror) {
+		a.Say("mirrors read the passwords and certificates of their sources from %s", sourcesDir(d, p.nodes[0]))
 	}
 
 	for _, n := range p.nodes {

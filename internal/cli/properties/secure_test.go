@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/klamm/klamm/internal/cli/apptest"
+	"github.com/klamm/klamm/internal/service/secrets"
 )
 
 // initSecurely runs klamm init --secure, and returns what it says.
@@ -40,6 +41,18 @@ func TestTheFilesOfInitPassTheCheckWithoutAWarning(t *testing.T) {
 		if exit, out := runCheck(t, nil, file(t, readNode(t, dir, id))); exit != 0 || !strings.Contains(out, " 0 warnings") {
 			t.Errorf("node %d: exit %d: %s", id, exit, out)
 		}
+	}
+}
+
+func TestMirrorsMayReadTheDirectoryThatInitNamesForThem(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "shop")
+	initSecurely(t, dir, "--services", "mirror")
+
+	_, rest, _ := strings.Cut(readNode(t, dir, 1), "klamm.mirror.allowed.paths=")
+	allowed, _, _ := strings.Cut(rest, "\n")
+	files := secrets.Files{Allowed: []string{allowed}}
+	if err := files.CheckProvided(filepath.Join(allowed, "old.password"), nil); err != nil {
+		t.Error(err)
 	}
 }
 
@@ -100,6 +113,8 @@ func TestCheckFailsWhereTheStartWould(t *testing.T) {
 		"ssl.keystore.location=gone.pem":                                                                            "gone.pem",
 		"listener.name.admin.ssl.keystore.location=gone.pem":                                                        "gone.pem",
 		"confluent.schema.registry.url=ftp://registry.example":                                                      "schema registry is invalid",
+		"log.dirs=" + filepath.Join(dir, "ca.key", "data"):                                                          "is a file or below one",
+		"klamm.services=sql " + login + "klamm.sql.sasl.mechanism=PLAIN":                                            "the listener has only",
 		"klamm.first.roles=ann=boss":                                                                                "is not a role",
 		"klamm.first.roles=ann=consumer":                                                                            "needs resources",
 

@@ -100,8 +100,9 @@ func (p platform) profile(d *secure.Dir, user string) app.Profile {
 	return profile
 }
 
-// serviceSettings returns the lines for the services beside a node. files and data are the node's directories.
-func (p platform) serviceSettings(d *secure.Dir, n place, files, data string) []string {
+// serviceSettings returns the lines for the services beside a node. sources is the directory with the secrets of mirrors,
+// and data the node's.
+func (p platform) serviceSettings(d *secure.Dir, n place, sources, data string) []string {
 	if len(p.services) == 0 {
 		return nil
 	}
@@ -123,7 +124,7 @@ func (p platform) serviceSettings(d *secure.Dir, n place, files, data string) []
 		}
 
 		lines = append(lines, "")
-		for _, line := range append(own, p.ownSettings(kind, n, files, data)...) {
+		for _, line := range append(own, p.ownSettings(kind, n, sources, data)...) {
 			lines = append(lines, kind.Prefix()+line)
 		}
 	}
@@ -131,7 +132,7 @@ func (p platform) serviceSettings(d *secure.Dir, n place, files, data string) []
 }
 
 // ownSettings returns what one service needs besides its listener and its login, without the prefix.
-func (p platform) ownSettings(kind services.Kind, n place, files, data string) []string {
+func (p platform) ownSettings(kind services.Kind, n place, sources, data string) []string {
 	switch kind.Name {
 	case services.Connect:
 		lines := []string{"rest.advertised.host.name=" + n.host}
@@ -148,7 +149,7 @@ func (p platform) ownSettings(kind services.Kind, n place, files, data string) [
 		}
 
 	case services.Mirror:
-		lines := []string{mirror.KeyAllowedPaths + "=" + filepath.Join(files, "sources")}
+		lines := []string{mirror.KeyAllowedPaths + "=" + sources}
 		providers := mirror.FileProviders()
 		for _, key := range slices.Sorted(maps.Keys(providers)) {
 			lines = append(lines, fmt.Sprintf("%s=%s", key, providers[key]))

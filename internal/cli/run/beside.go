@@ -256,8 +256,14 @@ func (s *beside) clientProperties(cfg nodeconfig.Config, i node.Info, configured
 	if err != nil || configured["bootstrap.servers"] != "" {
 		return properties, err
 	}
-	if _, err := client.NewConfig(properties, nil); err != nil {
-		l, _ := listenerFor(cfg, i, configured["security.protocol"])
+
+	l, _ := listenerFor(cfg, i, configured["security.protocol"])
+	_, err = client.NewConfig(properties, nil)
+	mechanism := strings.ToUpper(properties["sasl.mechanism"])
+	if enabled := cfg.Logins[l.Name].Mechanisms; err == nil && l.SASL() && mechanism != "" && !slices.Contains(enabled, mechanism) {
+		err = fmt.Errorf("sasl.mechanism is %s, and the listener has only %s", mechanism, strings.Join(enabled, ", "))
+	}
+	if err != nil {
 		return nil, fmt.Errorf("it cannot connect to listener %s: %w; client properties have the prefix %s here", l.Name, err, prefix)
 	}
 	return properties, nil

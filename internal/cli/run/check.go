@@ -18,7 +18,7 @@ import (
 )
 
 // CheckNode reads a node's configuration, and builds the node's network and its services as klamm server does, but with
-// listeners that open no socket. So it fails where the start would, except for the state of disks and of other programs' ports.
+// listeners that open no socket. So it fails where the start would, except for the data on its disks and other programs' ports.
 func CheckNode(a *app.App, c *cobra.Command, source nodeconfig.Source) (nodeconfig.Config, error) {
 	cfg, err := nodefile.ReadConfig(c, source)
 	if err != nil {
@@ -29,7 +29,7 @@ func CheckNode(a *app.App, c *cobra.Command, source nodeconfig.Source) (nodeconf
 	if err := s.check(cfg); err != nil {
 		return cfg, nodefile.Invalid(source.File, err)
 	}
-	return cfg, nil
+	return cfg, checkNotLost(cfg, node.OSHost(), source.File)
 }
 
 func (s *beside) check(cfg nodeconfig.Config) error {

@@ -45,19 +45,8 @@ func Server(a *app.App) *cobra.Command {
 			return err
 		}
 		host := node.OSHost()
-		if dir, mark := node.LostDir(cfg, host); dir != "" {
-			f := &failure.Error{
-				Code: failure.CodeStart, What: fmt.Sprintf("%s is empty, but this node kept its data there", dir),
-				Why: "its disk may not be mounted, or the directory was removed; mount or restore it, and start again",
-				Try: "klamm format --config " + *file + ", only if you mean to start a new, empty cluster",
-			}
-			if len(cfg.Voters) > 0 {
-				f.Try = "klamm format --config " + *file + ", only if the data is lost: the node then copies its replicas from the others"
-			}
-			if len(cfg.LogDirs) > 1 {
-				f.Try += "; or delete " + mark + " to go on without the data of this directory"
-			}
-			return f
+		if err := checkNotLost(cfg, host, *file); err != nil {
+			return err
 		}
 		if *cut != "" {
 			n := &cuttable{file: *cut, dial: host.Dial}
@@ -82,6 +71,27 @@ func Server(a *app.App) *cobra.Command {
 		return p.run(c.Context())
 	}
 	return c
+}
+
+// checkNotLost refuses to start a node whose directory is empty although it has kept data there. file is its configuration.
+func checkNotLost(cfg nodeconfig.Config, host node.Host, file string) error {
+	dir, mark := node.LostDir(cfg, host)
+	if dir == "" {
+		return nil
+	}
+
+	f := &failure.Error{
+		Code: failure.CodeStart, What: fmt.Sprintf("%s is empty, but this node kept its data there", dir),
+		Why: "its disk may not be mounted, or the directory was removed; mount or restore it, and start again",
+		Try: "klamm format --config " + file + ", only if you mean to start a new, empty cluster",
+	}
+	if len(cfg.Voters) > 0 {
+		f.Try = "klamm format --config " + file + ", only if the data is lost: the node then copies its replicas from the others"
+	}
+	if len(cfg.LogDirs) > 1 {
+		f.Try += "; or delete " + mark + " to go on without the data of this directory"
+	}
+	return f
 }
 
 // serverLogger returns a logger that writes JSON to standard error, or text if that is a terminal.

@@ -406,6 +406,9 @@ func (r *reader) directories(cfg *Config) {
 func (r *reader) authorizer(cfg *Config) {
 	class := r.value("authorizer.class.name")
 	if class == "" {
+		if strings.TrimSpace(r.value(KeyFirstRoles)) != "" {
+			r.warn("%s restricts nobody without authorizer.class.name=%s", KeyFirstRoles, acl.StandardAuthorizer)
+		}
 		return
 	}
 	if class != acl.StandardAuthorizer {

@@ -36,12 +36,12 @@ func widest(r Role, pattern string) (targets []string) {
 	return targets
 }
 
-func TestOnlyConnectReadsThePasswordsOfConnectors(t *testing.T) {
+func TestOnlyConnectAndTheMirrorReadThePasswordsOfConnectors(t *testing.T) {
 	for _, r := range All() {
 		for _, pattern := range []string{"*", "c*", "connect-*"} {
 			may := granted(t, r, widest(r, pattern)...)
 			for _, topic := range []string{"connect-configs", "connect-configs-klamm-java"} {
-				if got := may(auth.Read, auth.Topic, topic); got != (r.Name == Connect) {
+				if got := may(auth.Read, auth.Topic, topic); got != (r.Name == Connect || r.Name == Mirror) {
 					t.Errorf("%s with %s may read %s: %t", r.Name, pattern, topic, got)
 				}
 			}

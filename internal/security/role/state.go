@@ -38,8 +38,10 @@ func stateTopics() []stateTopic {
 		return t
 	}
 
+	// It has the connectors' passwords. A standby cannot fail over without reading it, and a denial would keep nothing from the
+	// mirror service, which changes ACLs.
 	configs := ownedBy(configTopics, Connect)
-	configs.reserved[auth.Read] = []string{Connect} // it has the connectors' passwords
+	configs.reserved[auth.Read] = []string{Connect, Mirror}
 
 	// Connect's REST API takes this right for the one to change connectors.
 	configs.reserved[auth.AlterConfigs] = []string{Connect, Mirror, Developer}

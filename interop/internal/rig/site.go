@@ -103,7 +103,15 @@ func (s *Site) WriteFiles(ctx context.Context, nodes int) error {
 		args = append(args, "--host", s.Address(id))
 	}
 
-	return s.Do(ctx, From("secure.md", "init", args...))
+	if err := s.Do(ctx, From("secure.md", "init", args...)); err != nil || !s.WithServices {
+		return err
+	}
+
+	// The services get other ports than those in the profile, and health has to find them by itself.
+	brokers := "bootstrap.servers=" + strings.Join([]string{s.Address(1), s.Address(2), s.Address(3)}, ",")
+	return s.Do(ctx, From(CommandsPage, "profile create", SecureDir, "--force", "-X", brokers,
+		"-X", "security.protocol=SASL_SSL", "-X", "ssl.ca.location="+s.Authority(), "-X", "sasl.mechanism=SCRAM-SHA-512",
+		"-X", "sasl.username=admin", "-X", "sasl.password=file:"+s.passwordFile("admin")))
 }
 
 // AwaitNodes waits until the next node may stop.

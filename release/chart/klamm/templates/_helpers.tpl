@@ -101,7 +101,9 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- range $name, $sasl := include "klamm.serviceUsers" . | fromYaml }}
 {{- $roles = append $roles (printf "%s=%s" $sasl.user $name) }}
 {{- end }}
-{{- with $roles }}{{ $_ := set $c "klamm.first.roles" (join ";" .) }}{{ end }}
+{{- if and $roles (get (.Values.config | default dict) "authorizer.class.name") }}
+{{- $_ := set $c "klamm.first.roles" (join ";" $roles) }}
+{{- end }}
 {{- if .Values.tls.secret }}
 {{- $super = prepend $super (printf "User:%s" .Values.tls.principal) }}
 {{- $_ := set $c "ssl.keystore.location" (printf "/etc/klamm/tls/%s" .Values.tls.keystore) }}
