@@ -82,15 +82,15 @@ func TestTargetsGiveTheirRightsAndNoOthers(t *testing.T) {
 		{Producer, "topic:a", "write topic a"},
 		{Producer, "queue:a txn:a", "write topic a, write topic a.later, write txn a"},
 		{Consumer, "topic:a* group:a", "read topic a, read topic a.later, read group a"},
-		{Worker, "queue:a", "read topic a, read group a"},
-		{Worker, "topic:a", "read topic a, read group a"},
+		{Worker, "queue:a", "read topic a, read group a, write topic dlq.a"},
+		{Worker, "topic:a", "read topic a, read group a, write topic dlq.a"},
 	} {
 		r, _ := Named(c.role)
 		may := granted(t, r, strings.Fields(c.targets)...)
 
 		var got []string
 		for _, op := range []auth.Operation{auth.Read, auth.Write, auth.Create, auth.Delete, auth.Alter, auth.AlterConfigs} {
-			for _, resource := range slices.Concat(topics("a", "a.later", "b"), groups("a", "b"), transactions("a", "b")) {
+			for _, resource := range slices.Concat(topics("a", "a.later", "dlq.a", "b"), groups("a", "b"), transactions("a", "b")) {
 				if may(op, resource.Type, resource.Name) {
 					got = append(got, fmt.Sprint(op, " ", resource.Type, " ", resource.Name))
 				}

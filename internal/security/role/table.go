@@ -78,9 +78,13 @@ func consumer() Role {
 }
 
 func worker() Role {
-	// A queue is a topic and a group with the same name.
+	// A queue is a topic and a group with the same name. Without the right to write its dead jobs, a worker would depend on
+	// the rights of the queue's creator, and stop when that user is deleted.
 	ofQueue := func(name string) []Grant {
-		return []Grant{allow(slices.Concat(topics(name), groups(name)), auth.Read, auth.DescribeConfigs)}
+		return []Grant{
+			allow(slices.Concat(topics(name), groups(name)), auth.Read, auth.DescribeConfigs),
+			allow(topics("dlq."+name), auth.Write),
+		}
 	}
 
 	return Role{
