@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
@@ -21,18 +22,27 @@ func (w *world) restartWith(id int32, store objectstore.Store) {
 	w.Store = w.store
 }
 
-// awaitDiffering waits until exactly some brokers are registered with a store that differs.
+// awaitDiffering waits until exactly some brokers are registered with a store that differs. It asks every running node, because
+// each applies the metadata at its own pace, and a client may ask any of them next.
 func (w *world) awaitDiffering(want ...int32) {
 	w.t.Helper()
 	w.Until(w.t, "the brokers have compared their stores", func(context.Context) bool {
-		var differing []int32
-		for _, b := range w.image().Brokers() {
-			if b.StoreDiffers() {
-				differing = append(differing, b.ID)
+		for _, n := range w.Nodes {
+			if running := n.Run(); running != nil && !slices.Equal(differing(running.Metadata()), want) {
+				return false
 			}
 		}
-		return slices.Equal(differing, want)
+		return true
 	})
+}
+
+func differing(image *metadata.Image) (ids []int32) {
+	for _, b := range image.Brokers() {
+		if b.StoreDiffers() {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
 }
 
 func TestABrokerWithAnotherStoreGetsNoTieredPartitions(t *testing.T) {
