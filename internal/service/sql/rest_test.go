@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -100,6 +101,36 @@ func TestConnectorsGoToConnectWithTheCallersLogin(t *testing.T) {
 		`"config":{"connector.class":"FileStreamSink","topics":"t"},"name":"c"`)
 	alice.run("SHOW SINK CONNECTORS; SHOW SOURCE CONNECTORS; DROP CONNECTOR IF EXISTS d;", "(0/1 tasks RUNNING)", `"connectors":[]`, "does not exist")
 	s.want(s.as("bob").do("/ksql", script("DROP CONNECTOR `c`;")), "403 ", "not for bob")
+}
+
+func TestTheStandardDialectFindsAConnectorInAnyCase(t *testing.T) {
+	names := []string{"report", "my-sink", "OLD", "twin", "TWIN", "Pair", "paiR"}
+	worker := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		name, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/connectors/"), "/")
+		switch {
+		case r.URL.Path == "/connectors":
+			_ = json.NewEncoder(w).Encode(names)
+		case slices.Contains(names, name):
+			fmt.Fprintf(w, `{"name": %q}`, name)
+		default:
+			http.NotFound(w, r)
+		}
+	}))
+	t.Cleanup(worker.Close)
+	s := newCluster(t).start("ksql.connect.url=" + worker.URL)
+
+	const standard = "SET 'klamm.dialect'='standard'; "
+	for written, name := range map[string]string{
+		`report`: "report", `"report"`: "report", `my-sink`: "my-sink", `old`: "OLD", `twin`: "twin", `"TWIN"`: "TWIN",
+	} {
+		s.run(standard+"DESCRIBE CONNECTOR "+written+";", `"name":"`+name+`"`)
+		s.run(standard+"DROP CONNECTOR IF EXISTS "+written+";", `"connectorName":"`+name+`"`)
+		s.run(standard+"CREATE SINK CONNECTOR IF NOT EXISTS "+written+" WITH (topics='t');", name+" exists already")
+	}
+
+	s.want(s.do("/ksql", script(standard+"DROP CONNECTOR pair;")), "Pair or paiR")
+	s.run(standard+`DROP CONNECTOR IF EXISTS "Report";`, "does not exist")
+	s.run("DROP CONNECTOR IF EXISTS report;", "REPORT does not exist")
 }
 
 func TestATableIsScannedInTheOrderOfItsKeys(t *testing.T) {

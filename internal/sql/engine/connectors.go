@@ -94,37 +94,70 @@ func (x *execution) callConnect(method, path string, body, answer any) error {
 
 func connectorPath(name syntax.Name) string { return "/connectors/" + url.PathEscape(name.Value) }
 
+// findConnector returns the name as the worker has it, or unchanged if the worker has no such connector. The standard dialect
+// finds connectors as it finds topics. In ksqlDB's, a name is exact.
+func (x *execution) findConnector(name syntax.Name) (syntax.Name, error) {
+	if !x.planner.Standard || name.Quoted {
+		return name, nil
+	}
+
+	var all []string
+	if err := x.callConnect(http.MethodGet, "/connectors", nil, &all); err != nil {
+		return name, fmt.Errorf("look for the connector %s: %w", name.Spelling, err)
+	}
+
+	switch found := name.Find(len(all), func(i int) string { return all[i] }); len(found) {
+	case 0:
+	case 1:
+		name.Value = all[found[0]]
+	default:
+		return name, fmt.Errorf("%s may be the connector %s or %s; write its exact name in backticks",
+			name.Spelling, all[found[0]], all[found[1]])
+	}
+	return name, nil
+}
+
 func (x *execution) createConnector(s *syntax.CreateConnector) (Result, error) {
+	name, err := x.findConnector(s.Name)
+	if err != nil {
+		return nil, err
+	}
+
 	config := map[string]string{}
 	for _, p := range s.With {
 		config[p.Name.Spelling] = p.Value
 	}
 	if s.IfNotExists {
-		if err := x.callConnect(http.MethodGet, connectorPath(s.Name), nil, nil); err == nil {
-			return unchanged("the connector %s exists already", s.Name.Value)
+		if err := x.callConnect(http.MethodGet, connectorPath(name), nil, nil); err == nil {
+			return unchanged("the connector %s exists already", name.Value)
 		} else if !hasStatus(err, http.StatusNotFound) {
 			return nil, err
 		}
 	}
 	var info object
-	if err := x.callConnect(http.MethodPost, "/connectors", object{"name": s.Name.Value, "config": config}, &info); err != nil {
-		return nil, fmt.Errorf("create the connector %s: %w", s.Name.Value, err)
+	if err := x.callConnect(http.MethodPost, "/connectors", object{"name": name.Value, "config": config}, &info); err != nil {
+		return nil, fmt.Errorf("create the connector %s: %w", name.Value, err)
 	}
 	l := x.newListing("connector_info", "message")
-	l.entity["statementText"] = "CREATE CONNECTOR " + syntax.Spell(s.Name.Value) + " WITH (…);" // its properties may have passwords
-	l.add("Created connector " + s.Name.Value)
+	l.entity["statementText"] = "CREATE CONNECTOR " + syntax.Spell(name.Value) + " WITH (…);" // its properties may have passwords
+	l.add("Created connector " + name.Value)
 	return l.with("info", info)
 }
 
 func (x *execution) dropConnector(s *syntax.DropConnector) (Result, error) {
-	if err := x.callConnect(http.MethodDelete, connectorPath(s.Name), nil, nil); s.IfExists && hasStatus(err, http.StatusNotFound) {
-		return unchanged("the connector %s does not exist", s.Name.Value)
+	name, err := x.findConnector(s.Name)
+	if err != nil {
+		return nil, err
+	}
+
+	if err := x.callConnect(http.MethodDelete, connectorPath(name), nil, nil); s.IfExists && hasStatus(err, http.StatusNotFound) {
+		return unchanged("the connector %s does not exist", name.Value)
 	} else if err != nil {
-		return nil, fmt.Errorf("drop the connector %s: %w", s.Name.Value, err)
+		return nil, fmt.Errorf("drop the connector %s: %w", name.Value, err)
 	}
 	l := x.newListing("drop_connector", "message")
-	l.add("Dropped connector " + s.Name.Value)
-	return l.with("connectorName", s.Name.Value)
+	l.add("Dropped connector " + name.Value)
+	return l.with("connectorName", name.Value)
 }
 
 type jobStatus struct {
@@ -183,9 +216,14 @@ func (x *execution) showPlugins() (Result, error) {
 }
 
 func (x *execution) describeConnector(name syntax.Name) (Result, error) {
+	name, err := x.findConnector(name)
+	if err != nil {
+		return nil, err
+	}
+
 	var status connectorStatus
 	var info connectorInfo
-	err := x.callConnect(http.MethodGet, connectorPath(name)+"/status", nil, &status)
+	err = x.callConnect(http.MethodGet, connectorPath(name)+"/status", nil, &status)
 	if err == nil {
 		err = x.callConnect(http.MethodGet, connectorPath(name), nil, &info)
 	}
