@@ -78,6 +78,8 @@ func count(a *app.App) *cobra.Command {
 			return err
 		}
 		defer s.cl.Close()
+		s.noteHeld()
+
 		s.o.NoSecrets = false // it shows no values
 		count := s.quickly
 		if *exact || *by == "hour" || *by == "key" {

@@ -180,6 +180,27 @@ func TestResumeAddsATransactionThatWasOpen(t *testing.T) {
 	})
 }
 
+func TestCountAndSampleSayOnceWhatATransactionHoldsBack(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t)
+
+	for topic, committed := range map[string]int{"none": 0, "some": 3} {
+		b.create(t, topic, 1, nil)
+		for range committed {
+			b.put(t, topic, "a=1")
+		}
+		cl := testclient.Connect(t, b.addr, kgo.TransactionalID(topic))
+		must(t, cl.BeginTransaction(), cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic}).FirstErr())
+
+		for _, command := range []string{"topic count ", "topic count --exact ", "topic sample "} {
+			r := b.expect(t, app.ExitOK, "left out 1 offset of "+topic+"/0", "", command+topic)
+			if strings.Count(r.Err, "left out") != 1 {
+				t.Errorf("%s%s said\n%s", command, topic, r.Err)
+			}
+		}
+	}
+}
+
 func TestAResumedImportTakesWhatTheExportHasAdded(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)

@@ -46,6 +46,8 @@ func sample(a *app.App) *cobra.Command {
 			return err
 		}
 		defer s.cl.Close()
+		s.noteHeld()
+
 		if !f.Changed("seed") {
 			*seed = rand.Uint64()
 		}

@@ -73,6 +73,14 @@ func (s *scan) begin(c *cobra.Command, topics []string) error {
 	return err
 }
 
+// noteHeld says once what open transactions hold back, for a command that may not read all of its spans.
+func (s *scan) noteHeld() {
+	records.NoteHeld(s.spans, s.Say)
+	for i := range s.spans {
+		s.spans[i].Held = 0
+	}
+}
+
 // incomplete returns the failure for the records that were left out, or nil. Call it after run.
 func (s *scan) incomplete() error { return cmp.Or(s.offline.Failure(), s.Skips.Failure()) }
 

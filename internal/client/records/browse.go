@@ -46,7 +46,7 @@ func Browse(ctx context.Context, cl *client.Client, spans []Span, o BrowseOption
 	ctx, account := budget.Scope(ctx)
 	defer account.Close()
 
-	noteHeld(spans, o.Note)
+	NoteHeld(spans, o.Note)
 
 	b := &browser{o: o, left: o.Limit, byIndex: map[int32]*lane{}, account: account}
 	for _, s := range spans {

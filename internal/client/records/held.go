@@ -34,8 +34,8 @@ func (s Span) held(r Range, from, to, written int64) int64 {
 	return max(whole.End-max(whole.Start, s.Next), 0)
 }
 
-// noteHeld names the partitions in which an open transaction holds back offsets. note may be nil.
-func noteHeld(spans []Span, note func(format string, args ...any)) {
+// NoteHeld names the partitions in which an open transaction holds back offsets, as Read does. note may be nil.
+func NoteHeld(spans []Span, note func(format string, args ...any)) {
 	if note == nil {
 		return
 	}

@@ -164,7 +164,7 @@ func read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, b
 
 	r := &reader{o: o, each: each, batcher: b, open: map[kadm.Partition]*cursor{}, known: map[kadm.Partition]bool{},
 		gaps: map[string]bool{}, seeks: map[string]map[int32]kgo.EpochOffset{}, left: o.Limit}
-	noteHeld(spans, o.Note)
+	NoteHeld(spans, o.Note)
 
 	from := r.add(spans)
 	if len(r.open) == 0 && o.Grow == nil {
