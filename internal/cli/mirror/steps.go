@@ -90,11 +90,24 @@ write to them there. To go back, promote the reversed topics.`,
 func resync(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "resync NAME [TOPIC...]", Short: "Delete the copies of topics, and copy them again",
-		Long: `Delete the copies of topics, and copy them again, by default those that have stopped because the source lost or
-changed records. The copy of a reversed topic is in the other cluster.
+		Long: `Delete the copies of topics, and copy them again. --stopped takes all that have stopped because the source lost or
+changed records, and all that reverse has refused. The copy of a reversed topic is in the other cluster.
 
 Klamm keeps a deleted topic for a day, and klamm topic restore brings it back. Apache Kafka does not.`,
-		Example: "  klamm mirror resync old --dry-run\n  klamm mirror resync old orders --confirm old",
+		Example: "  klamm mirror resync old --stopped --dry-run\n  klamm mirror resync old orders --confirm old",
 	}
-	return attachStep(a, c, func() step { return resynchronization })
+	stopped := c.Flags().Bool("stopped", false, "take all topics that have stopped")
+	attachStep(a, c, func() step { return resynchronization })
+
+	// A script's empty list of topics must not delete copies, which may have the only records that are left.
+	c.Args = cobra.MatchAll(c.Args, func(c *cobra.Command, args []string) error {
+		switch isNamed := len(args) > 1; {
+		case isNamed && *stopped:
+			return app.Usage(c, "--stopped cannot be combined with topics")
+		case !isNamed && !*stopped:
+			return app.Usage(c, "TOPIC is missing; name the topics, or add --stopped for all that have stopped")
+		}
+		return nil
+	})
+	return c
 }

@@ -252,7 +252,7 @@ func (p *pair) resync(ctx context.Context) error {
 		return fmt.Errorf("it has refused %v, and may refuse only %v and repartition topics", refused, mayRefuse)
 	}
 
-	return p.standby.Do(ctx, onMirror("resync", "--confirm", mirrorName))
+	return p.standby.Do(ctx, onMirror("resync", "--stopped", "--confirm", mirrorName))
 }
 
 // goBack returns the business to the primary, which loses nothing. Its application and its SQL servers still have their
