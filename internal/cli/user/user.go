@@ -11,7 +11,6 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/users"
 	"github.com/klamm/klamm/internal/security/scram"
 )
@@ -170,13 +169,14 @@ func passwd(a *app.App) *cobra.Command {
 // remove returns klamm user delete.
 func remove(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "delete USER...", Short: "Delete users with their ACLs", Args: app.AtLeast("USER"), ValidArgsFunction: complete(a),
-		Long: "Delete users with their ACLs. Klamm's brokers also close their connections and end their delegation\n" +
-			"tokens. Persistent queries and views that run with their rights stop.",
+		Use: "delete USER...", Short: "Delete users with their ACLs and quotas", Args: app.AtLeast("USER"),
+		ValidArgsFunction: complete(a),
+		Long: "Delete users with their ACLs and quotas. Klamm's brokers also close their connections and end their\n" +
+			"delegation tokens. Persistent queries and views that run with their rights stop.",
 		Example: "  klamm user delete alice                   # asks for confirmation\n  klamm user delete alice bob -y\n  klamm user delete alice --dry-run",
 	}
 	harm := app.HarmFlags(c)
-	keepACLs := c.Flags().Bool("keep-acls", false, "keep the ACLs, for a user who now logs in another way")
+	keepACLs := c.Flags().Bool("keep-acls", false, "keep the ACLs and quotas, for a user who now logs in another way")
 	_ = c.RegisterFlagCompletionFunc("confirm", complete(a))
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
 		rows, err := users.List(ctx, cl)
@@ -201,7 +201,10 @@ func remove(a *app.App) *cobra.Command {
 				}
 			}
 			doomed = append(doomed, d)
-			a.Say("%s delete %s", harm.Will(), describe(d))
+			a.Say("%s delete %s", harm.Will(), d.Extent("user "+d.Name))
+			if d.QuotasHidden {
+				a.Warn("any quotas of user " + d.Name + " stay, because you may not list them")
+			}
 		}
 		if *harm.DryRun || len(doomed) == 0 {
 			return app.Partly(a, len(doomed), fails)
@@ -217,18 +220,9 @@ func remove(a *app.App) *cobra.Command {
 				continue
 			}
 			done++
-			a.Say("deleted %s", describe(d))
+			a.Say("deleted %s", d.Extent("user "+d.Name))
 		}
 		return app.Partly(a, done, fails)
 	})
 	return c
-}
-
-// describe says what a deletion includes.
-func describe(d users.Deletion) string {
-	if len(d.ACLs) == 0 {
-		return "user " + d.Name
-	}
-
-	return "user " + d.Name + " and " + humanize.Count(len(d.ACLs), "ACL")
 }

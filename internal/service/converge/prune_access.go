@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/manifest"
+	"github.com/klamm/klamm/internal/client/quotas"
 	"github.com/klamm/klamm/internal/client/reconcile"
 	"github.com/klamm/klamm/internal/client/teams"
 	"github.com/klamm/klamm/internal/client/users"
@@ -35,11 +36,12 @@ func (p *planner) pruneUsers(ctx context.Context) error {
 				return err
 			}
 
-			lost := "its password"
 			d.ACLs = slices.DeleteFunc(d.ACLs, func(e acl.Entry) bool { return declared[e] })
-			if len(d.ACLs) > 0 {
-				lost += " and " + humanize.Count(len(d.ACLs), "ACL")
-			}
+			d.Quotas = slices.DeleteFunc(d.Quotas, func(c quotas.Change) bool {
+				return has(p.files.Quotas, reconcile.EntityKey(c.Entity))
+			})
+
+			lost := d.Extent("its password")
 			p.add(deletion("user", u.Name, lost), func(ctx context.Context) error { return d.Delete(ctx, p.Client) })
 		}
 	}

@@ -72,7 +72,7 @@ function UserActions({ user, small }: { user: User; small?: boolean }): ReactNod
         {(close) => (
           <ActionDialog title={`Delete user ${name}`} submit="Delete" run={remove} onClose={close} confirm={name}
             command={klamm('user delete', [name], { confirm: name })}
-            loss={`${own ? 'You' : name} can no longer log in. The ACLs, tokens and open connections of this user end too.`} />
+            loss={`${own ? 'You' : name} can no longer log in. The ACLs, quotas, tokens and connections of this user end too.`} />
         )}
       </ActionButton>
     </>
