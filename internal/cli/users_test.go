@@ -2,10 +2,13 @@ package cli
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/apptest"
+	"github.com/klamm/klamm/internal/security/acl"
 )
 
 func TestTheACLsOfAUserGoWithIt(t *testing.T) {
@@ -34,6 +37,93 @@ func TestTheACLsOfAUserGoWithIt(t *testing.T) {
 	}
 }
 
+func TestTheQuotasOfAUserGoWithIt(t *testing.T) {
+	t.Parallel()
+	c := startDeclaredCluster(t)
+	password := " --password file:" + filepath.Join(c.secrets, "ann", "password")
+	c.run("quota set --client-id app --produce 1MB")
+	c.run("quota set --user-default --produce 1MB")
+	others := c.run("quota list")
+
+	for _, user := range []string{"ann", "bob", "eve", "ops"} {
+		c.run("user add " + user + password)
+	}
+	c.run("quota set --user ann --produce 1MB --consume 1MB")
+	c.run("quota set --user ann --client-id app --produce 1MB")
+	c.run("user delete ann --dry-run", "would delete user ann and 2 quotas")
+	c.run("user delete ann -y")
+
+	c.run("quota set --user eve --produce 1MB")
+	c.apply(0, "users: {}", "--prune --prefix eve -y", "its password and 1 quota")
+	if left := c.run("quota list"); left != others {
+		t.Errorf("got\n%s\nwant\n%s", left, others)
+	}
+
+	// The right to delete users is enough to shut one out.
+	c.run("acl grant ops alter cluster")
+	c.as("ops", "s3cret").run("user delete bob -y", "any quotas of user bob stay", "deleted user bob")
+}
+
+// startOpenCluster starts a broker without services, which Kafka's tools can reach too.
+func startOpenCluster(t *testing.T, settings ...string) declaredCluster {
+	env := map[string]string{"HOME": t.TempDir(), "KLAMM_BROKERS": apptest.Broker(t, settings...)}
+	return declaredCluster{t: t, env: func(name string) string { return env[name] }}
+}
+
+func TestAStraySpaceCreatesNothing(t *testing.T) {
+	t.Parallel()
+	c := startDeclaredCluster(t)
+	c.run("topic create orders")
+	c.expect(app.ExitOK, "a\n", "produce orders")
+
+	run := func(exit int, says string, args ...string) {
+		t.Helper()
+
+		var out strings.Builder
+		a := app.New(strings.NewReader(`"string"`), &out, &out)
+		a.Env = c.env
+		got := Run(t.Context(), a, slices.Concat([]string{"klamm"}, args, c.flags))
+		if got != exit || !strings.Contains(out.String(), says) {
+			t.Errorf("%q: exit code %d, want %d and %q:\n%s", args, got, exit, says, out.String())
+		}
+	}
+
+	seek := []string{"group", "seek", "billing ", "--topic", "orders", "--to", "start", "--apply"}
+	consume := []string{"consume", "orders", "-g", "billing ", "-n", "1"}
+	for _, args := range [][]string{
+		seek,
+		consume,
+		{"consume", "orders", "--share", " packing", "-n", "1"},
+		{"share", "seek", "packing ", "--topic", "orders", "--to", "start", "--apply"},
+		{"schema", "create", "orders-value ", "-"},
+		{"schema", "check", "orders-value ", "-"},
+	} {
+		run(app.ExitUsage, "remove the space", args...)
+	}
+	run(app.ExitFailed, "contains ' '", "queue", "create", "emails ")
+
+	// Kafka's tools create such a group, and then Klamm's commands can use it.
+	c = startOpenCluster(t)
+	c.run("topic create orders")
+	c.expect(app.ExitOK, "a\n", "produce orders")
+	run(app.ExitOK, "", "kafka-consumer-groups", "--group", "billing ", "--topic", "orders",
+		"--reset-offsets", "--to-earliest", "--execute")
+	run(app.ExitOK, "", seek...)
+	run(app.ExitOK, "", consume...)
+	run(app.ExitOK, "", "group", "delete", "billing ", "-y")
+}
+
+func TestAnACLThatNoTopicMatchesCanBeRevoked(t *testing.T) {
+	t.Parallel()
+	c := startOpenCluster(t, "authorizer.class.name="+acl.StandardAuthorizer, "super.users=User:ANONYMOUS")
+
+	c.run("kafka-acls --add --deny-principal User:eve --operation Read --topic *.secret --topic a,b --topic logs*")
+	c.run("acl revoke eve read topic:*.secret topic:a,b topic:logs* --deny --literal")
+	if left := c.run("acl list"); strings.Contains(left, "User:eve") {
+		t.Errorf("left:\n%s", left)
+	}
+}
+
 func TestANameThatWasMeantToBeAnotherIsRefused(t *testing.T) {
 	t.Parallel()
 	c := startDeclaredCluster(t)
@@ -45,6 +135,9 @@ func TestANameThatWasMeantToBeAnotherIsRefused(t *testing.T) {
 		{"acl", "grant", "dave ", "read", "topic:orders", "--deny"},
 		{"acl", "grant", "User: dave", "read", "topic:orders"},
 		{"acl", "grant", "dave", "read", "topic: orders"},
+		{"acl", "grant", "dave", "read", "topic:*.secret", "--deny"},
+		{"acl", "grant", "dave", "read", "topic:a,b", "--deny"},
+		{"acl", "grant", "dave", "read", "topic:a*b*"},
 		{"acl", "grant", "dave", "read", "group:billing "},
 		{"quota", "set", "--user", "User:dave", "--produce", "1MB"},
 		{"quota", "set", "--user", " dave", "--produce", "1MB"},

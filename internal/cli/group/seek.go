@@ -72,6 +72,10 @@ func carryOut(ctx context.Context, a *app.App, cl *client.Client, cmd *cobra.Com
 	busy := map[string]*failure.Error{}
 	for _, p := range plans {
 		if p.Missing != nil {
+			if err := groups.CheckName(ctx, cl, p.Group); err != nil {
+				return err
+			}
+
 			hint := ""
 			if s, _, ok := strings.Cut(p.Missing.Try, "? "); ok {
 				hint = " (" + s + "?)"

@@ -18,10 +18,12 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/tiers"
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // rangeFailure returns the failure for an invalid -o, which is the output format in other commands.
@@ -152,6 +154,22 @@ func (o *consuming) flags(c *cobra.Command) {
 	c.Flags().BoolVar(&o.regex, "regex", false, "treat TOPIC as a regular expression, which also matches new topics")
 }
 
+// checkGroup refuses to create a group whose name has a stray space. Other names need no connection.
+func (o *consuming) checkGroup(ctx context.Context, c *cobra.Command) error {
+	name := cmp.Or(o.group, o.share)
+	if name == auth.TrimName(name) {
+		return nil
+	}
+
+	cl, err := o.app.Client(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+
+	return groups.CheckName(ctx, cl, name)
+}
+
 // run prints records until the count is reached, the range ends, or the command is interrupted.
 func (o *consuming) run(c *cobra.Command, flags *FormFlags, topics []string) error {
 	a := o.app
@@ -172,6 +190,10 @@ func (o *consuming) run(c *cobra.Command, flags *FormFlags, topics []string) err
 	}
 	ctx, cancel := a.Limit(c.Context())
 	defer cancel()
+	if err := o.checkGroup(ctx, c); err != nil {
+		return err
+	}
+
 	sink := NewSink(a, form)
 	if err := o.decoding.Start(ctx, c, sink); err != nil {
 		return err

@@ -91,6 +91,10 @@ func find(ctx context.Context, a *app.App, cl *client.Client, name string) (p sh
 			return shares.Description{}, false, fails[0] // of another type
 		}
 	}
+	if err := groups.CheckName(ctx, cl, name); err != nil {
+		return shares.Description{}, false, err
+	}
+
 	a.Say("warning: share group %s does not exist yet; --apply creates it", name)
 	return shares.Description{Group: name}, true, nil
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/protobuf"
 	"github.com/klamm/klamm/internal/foundation/text"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // Draft is a schema that is about to be registered, checked or compared.
@@ -188,6 +189,10 @@ func (r *Registry) Create(ctx context.Context, subject string, d Draft) (Verdict
 }
 
 func (r *Registry) submit(ctx context.Context, subject string, d Draft, register bool) (Verdict, error) {
+	if err := r.checkName(ctx, subject); err != nil {
+		return Verdict{}, err
+	}
+
 	v, err := r.Resolve(ctx, subject, d)
 	if err != nil {
 		return Verdict{}, err
@@ -224,6 +229,22 @@ func (r *Registry) submit(ctx context.Context, subject string, d Draft, register
 		verdict.Version = &found.Version
 	}
 	return verdict, nil
+}
+
+// checkName refuses a name with a stray space, unless a subject has it already.
+func (r *Registry) checkName(ctx context.Context, subject string) error {
+	if subject == auth.TrimName(subject) {
+		return nil
+	}
+
+	_, err := r.api.SubjectVersions(ctx, subject)
+	switch {
+	case registryclient.IsNotFound(err):
+		return failure.Invalid("%v", auth.CheckName("subject", subject))
+	case err != nil:
+		return r.failed(err, "could not read subject %s", subject)
+	}
+	return nil
 }
 
 // judge asks the registry whether a schema that the subject lacks is compatible with it.

@@ -52,6 +52,10 @@ func (r *Registry) Level(ctx context.Context, subject string) (Compatibility, er
 
 // SetLevel sets the level of a subject, or the default if subject is empty. The subject need not exist yet.
 func (r *Registry) SetLevel(ctx context.Context, subject string, level sr.CompatibilityLevel) error {
+	if err := r.checkName(ctx, subject); err != nil {
+		return err
+	}
+
 	if err := r.api.SetCompatibility(ctx, sr.SetCompatibility{Level: level}, subject)[0].Err; err != nil {
 		return r.failed(err, "could not set the compatibility level")
 	}

@@ -115,6 +115,9 @@ func (s *plannedSubject) latest() int {
 // read adds what the registry has of a subject, and plans its level.
 func (p *Plan) read(ctx context.Context, s *plannedSubject) (err error) {
 	r := p.registry
+	if err := r.checkName(ctx, s.name); err != nil {
+		return err
+	}
 	if s.own, err = r.ownConfig(ctx, s.name); err != nil {
 		return err
 	}

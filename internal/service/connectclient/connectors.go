@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/service/connect/herder"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
@@ -112,6 +114,10 @@ func (c *Client) Topics(ctx context.Context, name string) ([]string, error) {
 
 // Create adds a connector.
 func (c *Client) Create(ctx context.Context, creation spec.Creation) error {
+	if err := auth.CheckName("connector", creation.Name); err != nil {
+		return failure.Invalid("%v", err)
+	}
+
 	return c.Call(ctx, http.MethodPost, "/connectors", creation, nil)
 }
 

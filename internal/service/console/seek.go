@@ -30,6 +30,10 @@ func (q *request) planSeek(r seekRequest) (p seekPlan, err error) {
 	if err != nil {
 		return p, err
 	}
+	if err := groups.CheckName(q.ctx, q.client, r.Name); err != nil {
+		return p, err
+	}
+
 	if shared := findShareGroup(q, r.Name); shared != nil {
 		if p.shared = true; len(shared.Members) > 0 {
 			p.Busy = new(problemOf(shared.Busy("moved")))

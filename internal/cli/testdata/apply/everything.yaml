@@ -36,7 +36,7 @@ groups:
     config: {errors.deadletterqueue.topic.name: dlq.readers}
 acls:
   - {principal: ann, operations: [read, describe-configs], resources: ["topic:shop.*"]}
-  - {principal: "Group:audit", operations: read, resources: "topic:odd*", literal: true, deny: true, host: 10.0.0.1}
+  - {principal: "Group:audit", operations: read, resources: "group:odd*", literal: true, deny: true, host: 10.0.0.1}
   - {principal: shop, operations: write, resources: "topic:emails"}
 quotas:
   - {user: shop, request-time: 50.5%}
