@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/broker/api"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/kafka/errclass"
 )
 

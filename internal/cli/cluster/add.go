@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/planning"
@@ -18,6 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/nodes"
 	"github.com/klamm/klamm/internal/client/reassign"
+	"github.com/klamm/klamm/internal/client/settings"
 )
 
 // add returns klamm node add.
@@ -28,7 +30,8 @@ func add(a *app.App) *cobra.Command {
 		Long: "A node joins the cluster by itself when it starts, and gets replicas of new topics. The balancer\n" +
 			"also moves its share of the existing partitions there, and this command watches. If the balancer is\n" +
 			"off or holds back, or with --throttle, the command moves them itself. With --print-config, it prints\n" +
-			"the server.properties of a node that is yet to be started.",
+			"the server.properties of a node that is yet to be started. For a cluster with TLS or logins,\n" +
+			"repeat klamm init --secure with all hosts instead.",
 	}
 	flags := planning.AddFlags(c)
 	listen := c.Flags().String("print-config", "", "print the server.properties of a new node that listens on this host:port")
@@ -97,6 +100,16 @@ func printConfig(ctx context.Context, a *app.App, c *cobra.Command, cl *client.C
 	if _, ok := s.Broker(id); ok {
 		return &failure.Error{Code: failure.CodeExists, What: fmt.Sprintf("node %d exists already", id), Try: "another id; klamm node list shows those in use"}
 	}
+	if isSecure(ctx, cl, s) {
+		return &failure.Error{
+			Code: failure.CodeRefused,
+			What: fmt.Sprintf("could not print the configuration of node %d", id),
+			Why:  "the cluster uses TLS or logins, so a new node needs its own keys and passwords",
+			Try: "repeat klamm init --secure with --host for all hosts, old and new; " +
+				"if that did not set up the cluster, adapt the file of another node",
+		}
+	}
+
 	fmt.Fprintf(a.Out, "# Node %d. It joins the cluster when it starts: klamm server --config server.properties\nnode.id=%[1]d\nprocess.roles=broker,controller\n", id)
 	if client.Loopback(host) {
 		fmt.Fprintf(a.Out, "listeners=PLAINTEXT://%s\n", listen)
@@ -108,6 +121,47 @@ func printConfig(ctx context.Context, a *app.App, c *cobra.Command, cl *client.C
 	}
 	fmt.Fprintf(a.Out, "controller.quorum.bootstrap.servers=%s\nlog.dirs=/var/lib/klamm\n", strings.Join(controllers(ctx, cl), ","))
 	return nil
+}
+
+// isSecure reports whether this client's listener, or any other of a running broker, has TLS or logins.
+func isSecure(ctx context.Context, cl *client.Client, s *reassign.State) bool {
+	const keyListeners, keyProtocols = "listeners", "listener.security.protocol.map"
+
+	if usesTLS, usesSASL := cl.Config.Protocol(); usesTLS || usesSASL {
+		return true
+	}
+
+	q := settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Keys: []string{keyListeners, keyProtocols}}
+	for _, b := range s.Brokers {
+		if !slices.Contains(s.Fenced, b.ID) {
+			q.Names = append(q.Names, fmt.Sprint(b.ID))
+		}
+	}
+
+	for _, broker := range settings.Describe(ctx, cl, q) {
+		if hasSecureListener(broker.Value(keyListeners), broker.Value(keyProtocols)) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasSecureListener takes the values of listeners and listener.security.protocol.map.
+func hasSecureListener(listeners, protocolMap string) bool {
+	protocols := map[string]string{}
+	for pair := range strings.SplitSeq(strings.ToUpper(protocolMap), ",") {
+		name, protocol, _ := strings.Cut(pair, ":")
+		protocols[strings.TrimSpace(name)] = strings.TrimSpace(protocol)
+	}
+
+	for listener := range strings.SplitSeq(strings.ToUpper(listeners), ",") {
+		name, _, _ := strings.Cut(strings.TrimSpace(listener), ":")
+		switch cmp.Or(protocols[name], name) {
+		case "SSL", "SASL_SSL", "SASL_PLAINTEXT":
+			return true
+		}
+	}
+	return false
 }
 
 // controllers returns the addresses of the quorum's voters, or those of the brokers if they are unknown.
