@@ -297,3 +297,22 @@ func TestOneRefusedReversalHoldsUpNoOther(t *testing.T) {
 	w.require(w.topics["input"].locked && w.topics["input"].original == 30, "the old original stays whole and read-only")
 	w.require(w.records["results"].Reversed, "the other topic flows back")
 }
+
+func TestAReversalRefusesNothingWhileAPartitionOfTheOldPrimaryIsSilent(t *testing.T) {
+	cut := &mirrors.Cut{Original: []int64{10, 10}, Copy: []int64{10, 10}, Failover: true}
+	topics := map[string]*mirrors.Topic{"orders": {Phase: mirrors.Reversing, Cut: cut}}
+	exists := Presence{Exists: true}
+	observed := Observation{Original: exists, Copy: exists, Partitions: []Partition{{End: 12, Stable: 12}, {End: -1, Stable: -1}}}
+
+	attempt := New("old", true).Attempts(topics, map[string]Observation{"orders": observed})[0]
+	attempt.Results.KeepsOffsets = true
+	for action, isDue := attempt.Next(time.Time{}); isDue; action, isDue = attempt.Next(time.Time{}) {
+		if action.Verb != ReadFeatures {
+			t.Fatalf("it goes on with %+v", action)
+		}
+	}
+
+	if got := attempt.Waiting["orders"]; got != "partition 1 of the old topic does not answer" {
+		t.Errorf("it waits for %q", got)
+	}
+}

@@ -130,10 +130,13 @@ func (a *Attempt) compareOriginal(name string) (difference, unknown string) {
 		return fmt.Sprintf("it has %d partitions, and had %d at the promotion", len(o.Partitions), len(t.Cut.Original)), ""
 	}
 
+	// Whether a truncation can remove a difference depends on all partitions, so none counts while another is silent.
+	if index := slices.IndexFunc(o.Partitions, func(p Partition) bool { return !p.answered() }); index >= 0 {
+		return "", fmt.Sprintf("partition %d of the old topic does not answer", index)
+	}
+
 	for index, p := range o.Partitions {
 		switch promoted, copied := t.Cut.Original[index], t.Cut.Copy[index]; {
-		case !p.answered():
-			return "", fmt.Sprintf("partition %d of the old topic does not answer", index)
 		case p.End != promoted:
 			return fmt.Sprintf("partition %d ends at offset %d, but was promoted at %d", index, p.End, promoted), ""
 		case p.Stable < p.End && !a.machine.FencesOriginal(t):
