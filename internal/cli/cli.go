@@ -164,13 +164,13 @@ func Root(a *app.App) *cobra.Command {
 	}
 	add("run", run.Dev(a), demo.Command(a, Run), local.Noun(a), run.Server(a), run.Registry(a), run.Console(a), run.REST(a),
 		run.Scheduler(a),
-		properties.Init(a), properties.Noun(a), run.Format(a))
+		properties.Init(a), properties.Noun(a, run.Checks()), run.Format(a))
 	add("data", topic.Noun(a), recordcmd.Produce(a), recordcmd.Consume(a), recordcmd.Tail(a), group.Noun(a),
 		share.Noun(a), queue.Noun(a), sql.Noun(a, run.SQLServe(a)), streams.Noun(a), schemacmd.Noun(a),
 		connectcmd.Noun(a), job.Noun(a), txn.Noun(a))
 	add("operate", cluster.Noun(a, apply.Export(a)), apply.Command(a), cluster.Nodes(a), partition.Noun(a), backup.Noun(a),
 		mirror.Noun(a, run.MirrorServe(a)), team.Noun(a), user.Noun(a),
-		token.Noun(a), acls.Noun(a), quota.Noun(a), explain.Command(a), debug.Clients(a), debug.Doctor(a),
+		token.Noun(a), acls.Noun(a), quota.Noun(a), explain.Command(a), debug.Clients(a), debug.Doctor(a, run.Checks()),
 		benchcmd.Noun(a), generate.Noun(a), dump.Noun(a), debug.Noun(a), profile.Noun(a))
 	add(other, completion(a), man(a), version(a))
 	add(compat, kafka.Commands(a)...)

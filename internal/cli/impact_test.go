@@ -50,7 +50,8 @@ func TestAShorterRetentionNeedsConfirmationIfRecordsWouldBeLost(t *testing.T) {
 		"n\n":      "topic alter orders --set retention.ms=1h -y",
 		"":         "topic alter orders --set segment.ms=1h",
 	} {
-		if exit, out := atTerminal(answer, line); exit != app.ExitOK || strings.Contains(out, "Type orders") != (answer == "orders\n") {
+		exit, out := atTerminal(answer, line)
+		if exit != app.ExitOK || strings.Contains(out, "Type orders") != (answer == "orders\n") {
 			t.Errorf("%s: exit code %d: %s", line, exit, out)
 		}
 	}

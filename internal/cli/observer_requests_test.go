@@ -139,7 +139,8 @@ func isDenied(v reflect.Value) bool {
 		for f, value := range v.Fields() {
 			if f.Name == "ErrorCode" {
 				err := kerr.ErrorForCode(int16(value.Int()))
-				if errclass.IsDenial(err) || err == kerr.DelegationTokenAuthorizationFailed || err == kerr.DelegationTokenAuthDisabled {
+				if errclass.IsDenial(err) ||
+					err == kerr.DelegationTokenAuthorizationFailed || err == kerr.DelegationTokenAuthDisabled {
 					return true
 				}
 			}

@@ -42,7 +42,8 @@ func (o *observed) tryRoutes() {
 	}
 	web := o.browser()
 	cluster := strings.TrimSpace(shell(o.t, o.dir, o.addr, "klamm cluster id --profile shop"))
-	query := strings.TrimSpace(shell(o.t, o.dir, o.addr, "klamm sql --profile shop 'SHOW QUERIES' | grep -o 'CSAS_COPIES[_0-9]*'"))
+	const findQuery = "klamm sql --profile shop 'SHOW QUERIES' | grep -o 'CSAS_COPIES[_0-9]*'"
+	query := strings.TrimSpace(shell(o.t, o.dir, o.addr, findQuery))
 	text := strings.NewReplacer("CSAS_COPIES", query).Replace(string(rows))
 
 	for service, folder := range routeFolders {

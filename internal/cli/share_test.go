@@ -139,7 +139,8 @@ func TestARedriveReturnsWhatAGroupWithoutADeadLetterTopicHasGivenUp(t *testing.T
 	take(ctx, t, 5, kgo.AckRelease, worker("plain")...)
 	take(ctx, t, 1, kgo.AckReject, worker("misled")...)
 
-	letters := take(ctx, t, 2, 0, kgo.SeedBrokers(addr), kgo.ConsumeTopics(queue.DefaultLetterTopic), kgo.MetadataMinAge(time.Second))
+	letters := take(ctx, t, 2, 0, kgo.SeedBrokers(addr),
+		kgo.ConsumeTopics(queue.DefaultLetterTopic), kgo.MetadataMinAge(time.Second))
 	if len(letters) != 2 || strings.Contains(fmt.Sprint(letters), "order") {
 		t.Fatalf("the topic that all groups share has %v", letters)
 	}

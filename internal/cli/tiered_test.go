@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/cluster"
 	"github.com/klamm/klamm/internal/cli/debug"
 	"github.com/klamm/klamm/internal/cli/recordcmd"
+	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/cli/topic"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/protocol/tiering"
@@ -37,7 +38,7 @@ func startTiered(t *testing.T, store string) tieredBroker {
 // run returns both outputs of a command, which gets three lines as its input.
 func (b tieredBroker) run(command string) string {
 	commands := func(a *app.App) []*cobra.Command {
-		return []*cobra.Command{topic.Noun(a), cluster.Noun(a), recordcmd.Produce(a), debug.Doctor(a)}
+		return []*cobra.Command{topic.Noun(a), cluster.Noun(a), recordcmd.Produce(a), debug.Doctor(a, run.Checks())}
 	}
 	r := apptest.Run(b.t, commands, b.addr, "1\n2\n3\n", strings.Fields(command)...)
 	return r.Out + r.Err

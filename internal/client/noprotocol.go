@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// ErrNoProtocol is the error of NewConfig for credentials that no broker would get. Kafka's clients ignore them, and connect without
-// a login and without encryption.
+// ErrNoProtocol is the error of NewConfig for credentials that no broker would get. Kafka's clients ignore them, and connect
+// without a login and without encryption.
 var ErrNoProtocol = errors.New("sasl.* is set without security.protocol, so brokers would get no login and no encryption; " +
 	"add security.protocol=SASL_SSL or SASL_PLAINTEXT, or PLAINTEXT if only other servers need the login")
 

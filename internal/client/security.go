@@ -66,7 +66,8 @@ func (c *Config) HTTPClient() *http.Client {
 	w.plain = direct
 	if c != nil {
 		certificates, _, err := c.loadCertificates()
-		if w.err = err; err == nil {
+		w.err = err
+		if err == nil {
 			w.plain = auth.NewTransport(direct, certificates.fresh)
 		}
 	}

@@ -28,7 +28,8 @@ type Move struct {
 	Bytes    int64  // of one replica
 	Goal     Goal   // empty if the caller asked for this very move
 	Reason   string // for people; empty if Goal is
-	// Wanted is how many replicas the partition gets back later, if the move drops one only for lack of brokers. Otherwise it is 0.
+	// Wanted is how many replicas the partition gets back later, if the move drops one only for lack of brokers.
+	// Otherwise it is 0.
 	Wanted int
 }
 

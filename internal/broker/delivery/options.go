@@ -147,7 +147,8 @@ func ConfigKeys() []config.Key {
 		{Name: "errors.deadletterqueue.group.enable", Scope: config.Topic, Kind: config.Boolean, Default: "false",
 			Doc: "Whether share groups may use the topic as a dead letter queue."},
 		{Name: "errors.deadletterqueue.copy.record.enable", Scope: config.Group, Kind: config.Boolean, Default: "true",
-			Doc: "Whether the dead letter topic gets a copy of each record that the group gives up on, instead of a reference (KIP-1191). " +
+			Doc: "Whether the dead letter topic gets a copy of each record that the group gives up on, " +
+				"instead of a reference (KIP-1191). " +
 				"Kafka's default is false, which loses the record when its topic deletes it."},
 		{Name: "errors.deadletterqueue.topic.name", Scope: config.Group, Kind: config.String, Default: "",
 			Doc: "The dead letter topic for records that the group gives up on (KIP-1191). " +

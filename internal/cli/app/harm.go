@@ -61,7 +61,9 @@ func (h *Harm) Ask(a *App, name, deed string) error {
 	if slices.Contains(h.confirm, name) {
 		return nil
 	}
-	refused := &failure.Error{Code: failure.CodeRefused, What: "nothing was deleted", Why: needsConfirmation, Try: "--confirm " + name + ", or -y"}
+	refused := &failure.Error{
+		Code: failure.CodeRefused, What: "nothing was deleted", Why: needsConfirmation, Try: "--confirm " + name + ", or -y",
+	}
 	if p := a.Protected(); p != "" {
 		refused.Why, refused.Try = fmt.Sprintf("profile %s is protected, so you have to confirm the name", p), "--confirm "+name
 		return refused

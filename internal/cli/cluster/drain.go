@@ -30,7 +30,8 @@ func drain(a *app.App) *cobra.Command {
 			"--fewer-replicas, the command makes them itself. klamm node undrain ends a drain.",
 	}
 	flags := planning.AddFlags(c)
-	fewer := c.Flags().Bool("fewer-replicas", false, "where no other node is left for a replica, do without it until there is one")
+	fewer := c.Flags().Bool("fewer-replicas", false,
+		"where no other node is left for a replica, do without it until there is one")
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteNodes())
 	c.RunE = withNodeID(func(c *cobra.Command, id int32) error {
 		return flags.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 )
@@ -19,7 +18,7 @@ import (
 // checkConfig checks the configuration of a node, and whether this machine reaches the controllers that it names. It returns an
 // error if there is no such file.
 func (d *doctor) checkConfig(c *cobra.Command, file string) error {
-	cfg, err := run.CheckNode(d.a, c, nodeconfig.Source{File: file, Environment: d.a.Environ, InsecureListen: true})
+	cfg, err := d.start.Node(d.a, c, nodeconfig.Source{File: file, Environment: d.a.Environ, InsecureListen: true})
 	if err != nil {
 		f := failure.From(err)
 		switch f.Code {

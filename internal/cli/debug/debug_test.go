@@ -18,6 +18,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
+	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/cli/topic"
 	"github.com/klamm/klamm/internal/client/admins"
 	"github.com/klamm/klamm/internal/client/health"
@@ -26,7 +27,7 @@ import (
 
 // nouns is the tree that these tests run.
 func nouns(a *app.App) []*cobra.Command {
-	return []*cobra.Command{Noun(a), Doctor(a), Clients(a), topic.Noun(a)}
+	return []*cobra.Command{Noun(a), Doctor(a, run.Checks()), Clients(a), topic.Noun(a)}
 }
 
 func TestSecretsAreKnownByTheNameOfTheirKey(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/nodefile"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
@@ -28,7 +29,7 @@ const (
 type check health.Result
 
 // Doctor returns klamm doctor, which checks this machine and its connection to a cluster.
-func Doctor(a *app.App) *cobra.Command {
+func Doctor(a *app.App, checks nodefile.Checks) *cobra.Command {
 	c := &cobra.Command{
 		Use: "doctor", Short: "Check this machine and its connection to a cluster", Args: app.Exactly(),
 		Long: `Check this machine (disk, limits, ports) and its connection to a cluster (versions, advertised
@@ -48,7 +49,7 @@ brokers whose disks have limited producers for most of the last minute.`,
 	file := c.Flags().String("config", "", "server.properties to check, with its directories, ports and controllers")
 	noTrip := c.Flags().Bool("no-round-trip", false, "skip the checks that need a topic: round trip and clock")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		d := &doctor{a: a, form: form, dirs: []string{*dir}, ports: defaultPorts()}
+		d := &doctor{a: a, start: checks, form: form, dirs: []string{*dir}, ports: defaultPorts()}
 		if *file != "" {
 			if err := d.checkConfig(c, *file); err != nil {
 				return err
@@ -82,6 +83,7 @@ func verdict(checks []check) error {
 
 // doctor is one run of klamm doctor.
 type doctor struct {
+	start  nodefile.Checks
 	a      *app.App
 	form   *app.Form
 	checks []check

@@ -8,7 +8,6 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/nodefile"
-	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
@@ -30,7 +29,7 @@ type finding struct {
 }
 
 // check returns klamm config check.
-func check(a *app.App) *cobra.Command {
+func check(a *app.App, checks nodefile.Checks) *cobra.Command {
 	c := &cobra.Command{
 		Use: "check FILE", Short: "Check whether a node can start with a server.properties", Args: app.Exactly("FILE"),
 		Example: "  klamm config check server.properties\n  KAFKA_NUM_PARTITIONS=6 klamm config check server.properties\n" +
@@ -47,9 +46,9 @@ func check(a *app.App) *cobra.Command {
 
 		var r report
 		if c.Flags().Changed("service") {
-			r, err = checkService(a, c, *service, s)
+			r, err = checkService(a, c, checks, *service, s)
 		} else {
-			r, err = checkNode(a, c, s)
+			r, err = checkNode(a, c, checks, s)
 		}
 		if err != nil {
 			return err
@@ -73,8 +72,8 @@ func check(a *app.App) *cobra.Command {
 	return c
 }
 
-func checkNode(a *app.App, c *cobra.Command, s nodeconfig.Source) (report, error) {
-	cfg, err := run.CheckNode(a, c, s)
+func checkNode(a *app.App, c *cobra.Command, checks nodefile.Checks, s nodeconfig.Source) (report, error) {
+	cfg, err := checks.Node(a, c, s)
 	if err != nil {
 		return report{}, err
 	}
@@ -96,7 +95,7 @@ func checkNode(a *app.App, c *cobra.Command, s nodeconfig.Source) (report, error
 	return r, nil
 }
 
-func checkService(a *app.App, c *cobra.Command, name string, s nodeconfig.Source) (report, error) {
+func checkService(a *app.App, c *cobra.Command, checks nodefile.Checks, name string, s nodeconfig.Source) (report, error) {
 	if !slices.Contains(services.Names(), name) {
 		return report{}, app.Usage(c, "--service %s: must be one of %s", name, strings.Join(services.Names(), ", "))
 	}
@@ -107,7 +106,7 @@ func checkService(a *app.App, c *cobra.Command, name string, s nodeconfig.Source
 	kind := services.Named(name)
 	values, unknown, err := nodefile.CheckServiceFile(kind, s.File, s.Environment, s.Overrides)
 	if err == nil {
-		err = run.CheckAlone(a, c, kind, s, values)
+		err = checks.Service(a, c, kind, s, values)
 	}
 	if err != nil {
 		return report{}, err

@@ -389,7 +389,8 @@ func (m *migration) unknown(key string) string {
 	if strings.HasPrefix(key, "rsm.config.") || strings.HasPrefix(key, "rlmm.config.") || strings.HasPrefix(key, "config.providers.") {
 		return ""
 	}
-	if nodeconfig.ServiceOf(key) != "" || strings.HasPrefix(key, nodeconfig.SharedServicePrefix) { // a service checks its own keys
+	// A service checks its own keys.
+	if nodeconfig.ServiceOf(key) != "" || strings.HasPrefix(key, nodeconfig.SharedServicePrefix) {
 		return ""
 	}
 	if strings.HasPrefix(key, "confluent.") {

@@ -102,7 +102,9 @@ func places(c *cobra.Command, hosts []string) (all []place, err error) {
 		}
 		names[0] = p.host
 		for _, name := range names {
-			if ip := net.ParseIP(name); name == "" || strings.ContainsAny(name, " \t\n/\\=") || strings.Contains(name, ":") && ip == nil || ip != nil && ip.IsUnspecified() {
+			ip := net.ParseIP(name)
+			isMalformed := name == "" || strings.ContainsAny(name, " \t\n/\\=") || strings.Contains(name, ":") && ip == nil
+			if isMalformed || ip.IsUnspecified() {
 				return nil, app.Usage(c, "--host %s: %q is not the name or address of a machine", text, name)
 			}
 		}

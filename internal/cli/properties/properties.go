@@ -19,12 +19,12 @@ import (
 )
 
 // Noun returns klamm config.
-func Noun(a *app.App) *cobra.Command {
+func Noun(a *app.App, checks nodefile.Checks) *cobra.Command {
 	return app.Noun("config", "", "Create, check, explain or migrate a server.properties", `  klamm config init > server.properties
   klamm config check server.properties
   klamm config explain log.retention.hours
   klamm config migrate kafka/server.properties > server.properties`,
-		initial(a), check(a), show(a), explain(a), migrate(a), users(a))
+		initial(a), check(a, checks), show(a), explain(a), migrate(a), users(a))
 }
 
 // keys returns all keys that a node knows.

@@ -11,11 +11,12 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
+	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 )
 
-func commands(a *app.App) []*cobra.Command { return []*cobra.Command{Noun(a), Init(a)} }
+func commands(a *app.App) []*cobra.Command { return []*cobra.Command{Noun(a, run.Checks()), Init(a)} }
 
 // file writes a properties file.
 func file(t *testing.T, lines ...string) string {

@@ -120,7 +120,8 @@ func (p platform) serviceSettings(d *secure.Dir, n place, sources, data string) 
 			own = append(own, "listeners=https://"+n.bound(usualPort(kind)))
 		}
 		if !kind.UsersOnly {
-			own = append(own, kind.ClientPrefix+"sasl.username="+kind.Name, kind.ClientPrefix+"sasl.password="+d.Password(kind.Name))
+			own = append(own, kind.ClientPrefix+"sasl.username="+kind.Name,
+				kind.ClientPrefix+"sasl.password="+d.Password(kind.Name))
 		}
 
 		lines = append(lines, "")

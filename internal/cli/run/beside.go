@@ -260,7 +260,8 @@ func (s *beside) clientProperties(cfg nodeconfig.Config, i node.Info, configured
 	l, _ := listenerFor(cfg, i, configured["security.protocol"])
 	_, err = client.NewConfig(properties, nil)
 	mechanism := strings.ToUpper(properties["sasl.mechanism"])
-	if enabled := cfg.Logins[l.Name].Mechanisms; err == nil && l.SASL() && mechanism != "" && !slices.Contains(enabled, mechanism) {
+	enabled := cfg.Logins[l.Name].Mechanisms
+	if err == nil && l.SASL() && mechanism != "" && !slices.Contains(enabled, mechanism) {
 		err = fmt.Errorf("sasl.mechanism is %s, and the listener has only %s", mechanism, strings.Join(enabled, ", "))
 	}
 	if err != nil {

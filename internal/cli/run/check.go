@@ -17,9 +17,14 @@ import (
 	"github.com/klamm/klamm/internal/service/services"
 )
 
-// CheckNode reads a node's configuration, and builds the node's network and its services as klamm server does, but with
+// Checks returns the checks that a node and a standalone service make at their start.
+func Checks() nodefile.Checks {
+	return nodefile.Checks{Node: checkNode, Service: checkAlone}
+}
+
+// checkNode reads a node's configuration, and builds the node's network and its services as klamm server does, but with
 // listeners that open no socket. So it fails where the start would, except for the data on its disks and other programs' ports.
-func CheckNode(a *app.App, c *cobra.Command, source nodeconfig.Source) (nodeconfig.Config, error) {
+func checkNode(a *app.App, c *cobra.Command, source nodeconfig.Source) (nodeconfig.Config, error) {
 	cfg, err := nodefile.ReadConfig(c, source)
 	if err != nil {
 		return cfg, err
@@ -60,8 +65,8 @@ func (s *beside) check(cfg nodeconfig.Config) error {
 	return nil
 }
 
-// CheckAlone builds a service that runs alone, with listeners that open no socket. values are the properties in its file.
-func CheckAlone(a *app.App, c *cobra.Command, kind services.Kind, source nodeconfig.Source, values map[string]string) error {
+// checkAlone builds a service that runs alone, with listeners that open no socket. values are the properties in its file.
+func checkAlone(a *app.App, c *cobra.Command, kind services.Kind, source nodeconfig.Source, values map[string]string) error {
 	if kind.UsersOnly {
 		a.DoWithoutLogin()
 	}

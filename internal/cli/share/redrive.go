@@ -15,7 +15,9 @@ func redrive(a *app.App) *cobra.Command {
 		Use: "redrive NAME", Short: "Give a share group its dead letters again", Args: app.Exactly("NAME"),
 		Long: "Give a share group its dead letters again: the records that it rejected, or that were delivered too\noften. Each is written to the end of the topic and partition that it came from, where other groups get\n" +
 			"it again, too. If the dead letter has no copy of the record, it is read from there. That includes\n" +
-			"a group without a dead letter topic, for as long as the topic has the record.\n\nThe command remembers its position as the committed offsets of group klamm-redrive-NAME, so that the\nnext run only takes newer dead letters. A run that is interrupted can write some records twice.",
+			"a group without a dead letter topic, for as long as the topic has the record.\n\n" +
+			"The command remembers its position as the committed offsets of group klamm-redrive-NAME, so that the\n" +
+			"next run only takes newer dead letters. A run that is interrupted can write some records twice.",
 		Example: "  klamm share redrive resize --dry-run\n  klamm share redrive resize\n  klamm share redrive resize --to images-retry    # a topic that only this group reads\n  klamm share redrive resize --from dlq.images --all",
 	}
 	var o shares.RedriveOptions

@@ -49,7 +49,8 @@ The dialect is PostgreSQL's. For statements that were written for ksqlDB, add --
 	form := app.OutputFlag(c)
 	file := c.Flags().StringP("file", "f", "", "file with statements, or - for standard input")
 	serviceID := c.Flags().String("service-id", engine.DefaultServiceID, "ksql.service.id of the servers whose streams and tables to use")
-	server := c.Flags().String("server", "", "URL of a SQL server that runs the statements (env KLAMM_SQL_SERVER; default: from the profile)")
+	server := c.Flags().String("server", "",
+		"URL of a SQL server that runs the statements (env KLAMM_SQL_SERVER; default: from the profile)")
 	dialect := c.Flags().String("dialect", "", "standard for PostgreSQL's SQL (the default), or ksql for ksqlDB's")
 	standard := c.Flags().Bool("standard", false, "the same as --dialect standard")
 	a.RegistryFlag(c)

@@ -209,7 +209,8 @@ func remove(a *app.App) *cobra.Command {
 		if *harm.DryRun || len(doomed) == 0 {
 			return app.Partly(a, len(doomed), fails)
 		}
-		if f := harm.AskAll(a, client.Map(doomed, func(d users.Deletion) string { return d.Name }), "delete this user"); f != nil {
+		doomedNames := client.Map(doomed, func(d users.Deletion) string { return d.Name })
+		if f := harm.AskAll(a, doomedNames, "delete this user"); f != nil {
 			return f
 		}
 

@@ -108,7 +108,9 @@ func shareCauses(g shares.Description, d shares.Deliveries, all []*facts, rules 
 			Try: "klamm queue describe " + humanize.Quote(g.Group),
 		})
 	} else if d.LetterProblem != "" {
-		list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("Records that it gives up on last only as long as their topic keeps them, because its dead letter topic %s cannot be used: %s.", d.LetterTopic, d.LetterProblem),
+		list = append(list, Cause{State: Stuck,
+			Why: fmt.Sprintf("Records that it gives up on last only as long as their topic keeps them, "+
+				"because its dead letter topic %s cannot be used: %s.", d.LetterTopic, d.LetterProblem),
 			Try: "klamm config explain errors.deadletterqueue.topic.name"})
 	}
 	if len(g.Members) == 0 {

@@ -331,7 +331,8 @@ type Spec struct {
 	Configs    map[string]*string
 	// WantedReplicas is how many replicas Klamm gives the topic once it has the brokers, if that is more than Replicas.
 	WantedReplicas int16
-	// StoredAt is when the store got the last records of a topic that is restored, in ms since 1970, or 0. They have not aged since.
+	// StoredAt is when the store got the last records of a topic that is restored, in ms since 1970, or 0.
+	// They have not aged since.
 	StoredAt int64
 }
 

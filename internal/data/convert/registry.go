@@ -99,7 +99,9 @@ func unsupportedFlag(name, value string) connect.Key {
 	return connect.Key{Name: name, Type: connect.KeyBoolean, Default: value, Unsupported: "only " + value + " is available"}
 }
 
-func newRegistryConverter(config connect.Config, home HomeRegistry, part schema.Part, t schema.Type, f format) (Converter, error) {
+func newRegistryConverter(
+	config connect.Config, home HomeRegistry, part schema.Part, t schema.Type, f format,
+) (Converter, error) {
 	get := func(key string) string { return registryKey(config, key) }
 	options, err := registryconfig.Options(get, slog.New(slog.DiscardHandler))
 	if err == nil {

@@ -99,7 +99,9 @@ func NewTransport() *http.Transport {
 // AllAmong reports whether there are URLs, and all of them are among those of one registry.
 func AllAmong(urls, known []string) bool {
 	isUnknown := func(text string) bool {
-		return !slices.ContainsFunc(known, func(k string) bool { return strings.TrimRight(k, "/") == strings.TrimRight(text, "/") })
+		return !slices.ContainsFunc(known, func(k string) bool {
+			return strings.TrimRight(k, "/") == strings.TrimRight(text, "/")
+		})
 	}
 
 	return len(urls) > 0 && !slices.ContainsFunc(urls, isUnknown)

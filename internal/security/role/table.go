@@ -26,7 +26,7 @@ const (
 	Mirror    = "mirror"
 )
 
-// All returns the roles: those of people and applications, and then those of services.
+// All returns the roles for people and applications, followed by the roles for services.
 func All() []Role {
 	return []Role{producer(), consumer(), worker(), observer(), developer(), registry(), connect(), sql(), scheduler(), mirror()}
 }
@@ -42,7 +42,7 @@ func (g Grant) to(purpose string) Grant {
 	return g
 }
 
-// each returns a target whose names are those of one type of resource.
+// each returns a target for one type of resource.
 func each(kind auth.ResourceType, operations ...auth.Operation) Target {
 	return Target{kind.String(), func(name string) []Grant { return []Grant{allow([]Resource{{kind, name}}, operations...)} }}
 }
@@ -96,7 +96,8 @@ func worker() Role {
 }
 
 func observer() Role {
-	return Role{Name: Observer, Doc: "sees all settings, lag, health and jobs, reads no records and changes nothing", Grants: []Grant{
+	const doc = "sees all settings, lag, health and jobs, reads no records and changes nothing"
+	return Role{Name: Observer, Doc: doc, Grants: []Grant{
 		allow(slices.Concat(topics("*"), groups("*"), cluster), auth.Describe, auth.DescribeConfigs),
 		allow(transactions("*"), auth.Describe),
 		allow(topics(copying.ReportsTopic, copying.LossesTopic, mirrorsTopic), auth.Read).to("see the state of jobs and mirrors"),
@@ -134,7 +135,7 @@ func connect() Role {
 }
 
 func sql() Role {
-	const why = "run queries and views; those of a team have its prefix"
+	const why = "run queries and views, including teams' own"
 	return Role{Name: SQL, Doc: "runs a SQL server", Service: true, Grants: []Grant{
 		allow(topics("*"), auth.Create, auth.Read, auth.Write, auth.Delete, auth.AlterConfigs).to(why),
 		allow(groups("*"), auth.Read, auth.Delete, auth.AlterConfigs),

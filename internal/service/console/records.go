@@ -65,7 +65,8 @@ func (q *request) readRecord() (*kgo.Record, error) {
 	var found *kgo.Record
 	if len(spans) == 1 && spans[0].Start <= offset && offset < spans[0].End {
 		spans[0].Start, spans[0].End = offset, offset+1
-		err = records.Read(q.ctx, q.client, spans, records.ReadOptions{PartitionBytes: 1, NoSecrets: true}, func(r *kgo.Record) error {
+		options := records.ReadOptions{PartitionBytes: 1, NoSecrets: true}
+		err = records.Read(q.ctx, q.client, spans, options, func(r *kgo.Record) error {
 			found = r
 			size := budget.JSONBytes(r.Key) + budget.JSONBytes(r.Value) + records.Size(r)
 			return budget.FromContext(q.ctx).Charge("the record", size)

@@ -62,8 +62,8 @@ type Options struct {
 	// MirrorEpoch is the lowest epoch of the mirror that may append (klamm.mirror.epoch).
 	Standby     bool
 	MirrorEpoch int32
-	// DeletedAt is when a restored topic was deleted or stored, in ms since 1970, and AwayMs for how long. Older records do not age
-	// in that time, or RetentionMs could delete them as soon as they are back.
+	// DeletedAt is when a restored topic was deleted or stored, in ms since 1970, and AwayMs for how long.
+	// Older records do not age in that time, or RetentionMs could delete them as soon as they are back.
 	DeletedAt, AwayMs int64
 	// FileDeleteDelayMs is how long a deleted file is kept under another name; 0 deletes it
 	// immediately (file.delete.delay.ms).
