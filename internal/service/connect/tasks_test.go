@@ -53,6 +53,16 @@ func TestASinkCommitsUnderTheOriginalTopicWhateverTransformsDo(t *testing.T) {
 		`klamm_connect_state{connector="s",state="RUNNING",task="0"} 1`)
 }
 
+func TestAPatternLeavesOutTheTopicWithThePasswords(t *testing.T) {
+	c := newCluster(t, sink{put: recordTo(&syncBuffer{})})
+	c.produce("in", "=a")
+
+	w := c.start()
+	w.put("s", "Sink", "topics.regex=in|.*-configs")
+	w.await("GET /connectors/s/offsets", `[{"partition":{"kafka_partition":0,"kafka_topic":"in"},"offset":{"kafka_offset":1}}]`)
+	w.await("GET /connectors/s/topics", `["in"]`)
+}
+
 func TestASourceCountsAndReportsWhatItsTransformsDrop(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "in")

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/service/connect/java"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
 	"github.com/klamm/klamm/internal/service/secrets"
@@ -277,7 +276,7 @@ func (h *Herder) forgetSecrets(ctx context.Context, deleted store.Connector) {
 
 	topics := []store.Topic{h.o.Worker.Topic("config")}
 	if deleted.InJava() {
-		topics = append(topics, store.Topic{Name: topics[0].Name + java.Suffix})
+		topics = append(topics, store.Topic{Name: topics[0].Name + spec.JavaSuffix})
 	}
 	for _, t := range topics {
 		_ = t.LimitLag(ctx, h.cl) // the connector is deleted anyway, and the next deletion tries again

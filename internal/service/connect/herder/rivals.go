@@ -8,7 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/service/connect/group"
-	"github.com/klamm/klamm/internal/service/connect/java"
+	"github.com/klamm/klamm/internal/service/connect/spec"
 )
 
 // rebalanceWait is how long a worker waits for groups that are rebalancing to show their topics.
@@ -24,7 +24,7 @@ func (h *Herder) findRival(ctx context.Context) error {
 		return err
 	}
 	claim := group.Claim{
-		Groups:      []string{own, own + java.Suffix},
+		Groups:      []string{own, own + spec.JavaSuffix},
 		ConfigTopic: w.Topic("config").Name,
 		JavaWorkers: h.statuses.JavaWorkers(),
 	}

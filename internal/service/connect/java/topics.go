@@ -14,14 +14,11 @@ import (
 
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/kafka/incarnation"
+	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
 )
 
 const (
-	// Suffix follows the names of Klamm's group and topics in those of Java's workers. With a plain "-java", Klamm might
-	// take over the topics of workers that a team runs itself.
-	Suffix = "-klamm-java"
-
 	maxRecordBytes = 1_000_000
 	// closeTimeout limits the requests of a worker that stops.
 	closeTimeout = 5 * time.Second
@@ -41,7 +38,7 @@ func namesOf(o Options) names {
 		offset: o.Spec.Topic("offset"),
 	}
 
-	suffix := Suffix
+	suffix := spec.JavaSuffix
 	if o.Standalone {
 		suffix += "-" + standaloneID(o)
 		n.status.Partitions = 1

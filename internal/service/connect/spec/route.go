@@ -70,6 +70,10 @@ func (w *Worker) ForJava(raw map[string]string) map[string]string {
 	config := maps.Clone(raw)
 	delete(config, KeyRuntime)
 
+	if pattern := raw["topics.regex"]; pattern != "" {
+		config["topics.regex"] = w.patternForJava(pattern)
+	}
+
 	for _, class := range w.Classes(raw) {
 		if raw[class.Key] != "" {
 			config[class.Key] = class.Name

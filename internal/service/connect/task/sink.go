@@ -130,7 +130,9 @@ func subscription(c *spec.Connector) []kgo.Opt {
 	properties := c.ClientProperties("consumer")
 	opts := []kgo.Opt{kgo.ConsumeTopics(c.Config.List("topics")...)}
 	if pattern := c.Config.String("topics.regex"); pattern != "" {
-		opts = []kgo.Opt{kgo.ConsumeTopics(`\A(?:` + pattern + `)\z`), kgo.ConsumeRegex()}
+		opts = []kgo.Opt{
+			kgo.ConsumeTopics(`\A(?:` + pattern + `)\z`), kgo.ConsumeRegex(), kgo.ConsumeExcludeTopics(c.Worker.ConfigTopics()),
+		}
 	}
 	if properties["metadata.max.age.ms"] == "" { // a topic that does not exist yet is found in the same way
 		opts = append(opts, kgo.MetadataMaxAge(patternInterval))
