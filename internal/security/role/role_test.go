@@ -66,6 +66,17 @@ func TestOnlyItsServiceAndTheMirrorChangeAStateTopic(t *testing.T) {
 	}
 }
 
+func TestNoRoleButTheMirrorDeletesWhatAllJobsShare(t *testing.T) {
+	for _, r := range All() {
+		may := granted(t, r, widest(r, "*")...)
+		for _, topic := range []string{"__consumer_offsets", "__transaction_state", "__share_group_state", "_klamm_losses"} {
+			if may(auth.Delete, auth.Topic, topic) && r.Name != Mirror {
+				t.Errorf("%s may delete %s", r.Name, topic)
+			}
+		}
+	}
+}
+
 func TestOnlyTheMirrorAltersTheCluster(t *testing.T) {
 	for _, r := range All() {
 		may := granted(t, r, widest(r, "*")...)

@@ -46,7 +46,16 @@ func stateTopics() []stateTopic {
 	// Connect's REST API takes this right for the one to change connectors.
 	configs.reserved[auth.AlterConfigs] = []string{Connect, Mirror, Developer}
 
+	// The brokers or many jobs write these, but they are the only record of offsets, transactions or losses.
+	shared := func(name string) stateTopic {
+		return stateTopic{name: name, reserved: map[auth.Operation][]string{auth.Delete: {Mirror}}}
+	}
+
 	return []stateTopic{
+		shared("__consumer_offsets"),
+		shared("__transaction_state"),
+		shared("__share_group_state"),
+		shared(copying.LossesTopic),
 		configs,
 		ownedBy(offsetsTopic, Connect),
 		ownedBy(statusTopics, Connect),
