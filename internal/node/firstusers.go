@@ -38,13 +38,21 @@ func ParseStoredUser(value []byte) (u StoredUser, about bool, err error) {
 	if err != nil {
 		return u, true, err
 	}
-	switch r := metadata.CloneRecord(rec).(type) {
+
+	u, about = StoredUserOf(metadata.CloneRecord(rec))
+	return u, about, nil
+}
+
+// StoredUserOf returns what a record says about a user's password, or false if it is about something else.
+func StoredUserOf(rec metadata.Record) (u StoredUser, about bool) {
+	switch r := rec.(type) {
 	case *wire.UserScramCredentialRecord:
-		return StoredUser{r.Name, scram.Mechanism(r.Mechanism), &scram.Credential{Salt: r.Salt, StoredKey: r.StoredKey, ServerKey: r.ServerKey, Iterations: int(r.Iterations)}}, true, nil
+		credential := &scram.Credential{Salt: r.Salt, StoredKey: r.StoredKey, ServerKey: r.ServerKey, Iterations: int(r.Iterations)}
+		return StoredUser{r.Name, scram.Mechanism(r.Mechanism), credential}, true
 	case *wire.RemoveUserScramCredentialRecord:
-		return StoredUser{Name: r.Name, Mechanism: scram.Mechanism(r.Mechanism)}, true, nil
+		return StoredUser{Name: r.Name, Mechanism: scram.Mechanism(r.Mechanism)}, true
 	}
-	return u, false, nil
+	return u, false
 }
 
 // writeFirstUsers writes the file.

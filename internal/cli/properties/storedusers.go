@@ -3,6 +3,8 @@ package properties
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +17,8 @@ import (
 	"github.com/klamm/klamm/internal/security/scram"
 )
 
-// storedUsers returns the users of a cluster in the store that a server's configuration names.
+// storedUsers returns the users of a cluster in the store that a server's configuration names, followed by the first users of
+// that configuration. Those keep their new passwords, because the new cluster's services and profiles log in with them.
 func storedUsers(a *app.App, c *cobra.Command, file, cluster string) (all []node.StoredUser, err error) {
 	cfg, err := nodefile.ReadConfig(c, nodeconfig.Source{File: file, Environment: a.Environ, InsecureListen: true})
 	if err != nil {
@@ -58,6 +61,20 @@ func storedUsers(a *app.App, c *cobra.Command, file, cluster string) (all []node
 	if all == nil {
 		return nil, &failure.Error{Code: failure.CodeNotFound,
 			What: fmt.Sprintf("cluster %s had no users with SCRAM passwords", cluster)}
+	}
+
+	var kept []string
+	for _, record := range cfg.FirstUsers {
+		u, _ := node.StoredUserOf(record)
+		if !slices.Contains(kept, u.Name) { // or its old password would still work with another mechanism
+			all = slices.DeleteFunc(all, func(old node.StoredUser) bool { return old.Name == u.Name })
+			kept = append(kept, u.Name)
+		}
+		all = append(all, u)
+	}
+
+	if len(kept) > 0 {
+		a.Say("these users keep the passwords that %s gives them: %s", file, strings.Join(kept, ", "))
 	}
 	return all, nil
 }

@@ -42,7 +42,8 @@ broker checks them.
 
 PATH is the directory of the metadata log on a controller, which may be running. With ZooKeeper, it is a
 file with what kafka-configs.sh --zookeeper zk1:2181 --describe --entity-type users prints.
-With --from-store, it is the new server.properties, and the users are read from its store of tiered storage.`,
+With --from-store, it is the new server.properties, and the users are read from its store of tiered storage.
+Users that this file already has keep its passwords.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			read := func() ([]node.StoredUser, error) { return readUsers(c.Context(), args[0]) }
 			if c.Flags().Changed("from-store") {
