@@ -6,6 +6,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/confidential"
 	"github.com/klamm/klamm/internal/protocol/copying"
+	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/security/auth"
 )
 
@@ -56,6 +57,7 @@ func stateTopics() []stateTopic {
 		shared("__transaction_state"),
 		shared("__share_group_state"),
 		shared(copying.LossesTopic),
+		shared(queue.DefaultLetterTopic),
 		configs,
 		ownedBy(offsetsTopic, Connect),
 		ownedBy(statusTopics, Connect),
