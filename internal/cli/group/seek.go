@@ -59,6 +59,12 @@ func seek(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if p.Missing != nil {
+				if err := groups.CheckName(ctx, cl, p.Group); err != nil {
+					return err
+				}
+			}
+
 			return carryOut(ctx, a, cl, c, form, []groups.Plan{p}, *apply && !*dry)
 		})
 	}
@@ -72,10 +78,6 @@ func carryOut(ctx context.Context, a *app.App, cl *client.Client, cmd *cobra.Com
 	busy := map[string]*failure.Error{}
 	for _, p := range plans {
 		if p.Missing != nil {
-			if err := groups.CheckName(ctx, cl, p.Group); err != nil {
-				return err
-			}
-
 			hint := ""
 			if s, _, ok := strings.Cut(p.Missing.Try, "? "); ok {
 				hint = " (" + s + "?)"
