@@ -176,7 +176,7 @@ func cancelDrainMoves(ctx context.Context, cl *client.Client, s *reassign.State,
 		return fails[0]
 	}
 	if others || len(leaving) == 0 {
-		return nil // the limits of --throttle are also those of the other moves
+		return nil // the other moves share the limits of --throttle
 	}
 
 	return reassign.Release(ctx, cl, client.Map(leaving, func(mv reassign.Moving) placement.Move {

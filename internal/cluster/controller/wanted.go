@@ -30,7 +30,7 @@ func noteWanted(img *metadata.Image, p *wire.PartitionRecord, wanted int) {
 }
 
 // wantedAfterMove returns the tagged fields of a record in which a client moves a partition. A client that changes the number of
-// replicas has chosen it, unless its request says how many it really wants, as that of a drain does.
+// replicas has chosen it, unless it says how many it really wants, as a drain does.
 func wantedAfterMove(
 	img *metadata.Image, p *metadata.Partition,
 	asked *wire.AlterPartitionReassignmentsRequestReassignablePartition, tags *wire.Tags,

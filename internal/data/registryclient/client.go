@@ -96,7 +96,7 @@ func NewTransport() *http.Transport {
 	return &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: 30 * time.Second}
 }
 
-// AllAmong reports whether there are URLs, and all of them are among those of one registry.
+// AllAmong reports whether there are URLs, and all of them belong to one registry.
 func AllAmong(urls, known []string) bool {
 	isUnknown := func(text string) bool {
 		return !slices.ContainsFunc(known, func(k string) bool {

@@ -162,7 +162,7 @@ func (p *planner) pruneACLs(context.Context) error {
 
 	extra := &reconcile.State{Settings: reconcile.Settings{ACLs: p.extraACLs()}}
 	changes := reconcile.Compare(reconcile.Settings{}, extra, &reconcile.Prune{ACL: isPruned})
-	if len(changes) > 0 && p.teamsHidden != nil { // the extra rights may be those of a team
+	if len(changes) > 0 && p.teamsHidden != nil { // the extra rights may be a team's
 		return p.teamsHidden
 	}
 

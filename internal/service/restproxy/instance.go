@@ -27,7 +27,7 @@ type instances struct {
 // instance is a consumer that outlives requests. Only the holder of its turn may use it.
 type instance struct {
 	key instanceKey
-	// credentials are those of the user who has created it, with which its clients log in.
+	// credentials belong to its creator. Its clients log in with them.
 	credentials string
 
 	settings consumerSettings
