@@ -68,7 +68,13 @@ func Dev(a *app.App) *cobra.Command {
 		if err := nodefile.RefuseSecrets(c, *overrides, "klamm server --config FILE, with the value in the file"); err != nil {
 			return err
 		}
-		cfg, err := d.config(d.listen, *overrides)
+
+		// With --secure, the overrides can only be judged together with the settings that its files bring.
+		early := *overrides
+		if d.secure != "" {
+			early = nil
+		}
+		cfg, err := d.config(d.listen, early)
 		if err != nil {
 			return err
 		}

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/role"
 )
 
