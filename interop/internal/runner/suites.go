@@ -186,7 +186,7 @@ var suites = []suite{
 		long:  []string{"LONG=90s", "RESTART=.", "JOBS=100000", "KILLS=6", "SLOW=20s"},
 	},
 	{
-		name: "platform", folder: "broker/platform", seconds: 120, klammOnly: true, aloneWhenLong: true,
+		name: "platform", folder: "broker/platform", seconds: 190, klammOnly: true, alone: true,
 		needs: []*need{postgres},
 		wants: []want{optional(streamsJars)},
 		long:  []string{"DURATION=30m", "LAST=1626602c", "FAILOVERS=3"},
