@@ -428,7 +428,7 @@ func (api *partitionAPIs) producersOf(
 	c *rpc.Call, topic string, index int32, onlyOpen bool, d *wire.DescribeProducersResponsePartitionResponse,
 ) error {
 	// Kafka demands Read, so that only those who may see all records could look for hanging transactions.
-	isObserver := api.sees(c, auth.Describe, auth.Cluster, auth.ClusterName) && api.sees(c, auth.Describe, auth.Topic, topic)
+	isObserver := api.sees(c, auth.DescribeConfigs, auth.Cluster, auth.ClusterName) && api.sees(c, auth.Describe, auth.Topic, topic)
 	if !isObserver && !api.allowed(c, auth.Read, auth.Topic, topic) {
 		return code.TopicAuthorizationFailed
 	}

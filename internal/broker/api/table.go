@@ -171,7 +171,7 @@ func (d *domains) rows(errors *errorCounts) []row {
 		api(keyUpdateFeatures, 2, await(d.operations.updateFeatures), cluster(auth.Alter)),
 		api(keyDescribeCluster, 2, answer(d.cluster.describeCluster), cluster(auth.Describe), cluster(auth.Alter)),
 		api(keyDescribeProducers, 0, answer(d.partitions.describeProducers), topic(auth.Read), topic(auth.Describe),
-			cluster(auth.Describe)),
+			cluster(auth.DescribeConfigs)),
 		api(keyUnregisterBroker, 0, await(d.operations.unregisterBroker), cluster(auth.Alter)),
 		api(keyDescribeTransactions, 0, await(d.transactions.describeTransactions), transaction(auth.Describe), topic(auth.Describe)),
 		api(keyListTransactions, 2, await(d.transactions.listTransactions), transaction(auth.Describe)),
