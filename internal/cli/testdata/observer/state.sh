@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # What the observer must not change. Running jobs move their own offsets and statuses, so those are left out.
 klamm cluster export
 klamm topic list -o name | grep -v -e '^_' -e '^connect-'
