@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # What an observer finds out. Each command must succeed.
 klamm cluster info
 klamm cluster health -o json | grep -q '"services"'

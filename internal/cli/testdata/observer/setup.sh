@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # What the administrator builds before the observer looks. Every record and password has the word CONFIDENTIAL.
 echo CONFIDENTIAL > secret.txt
 klamm user add bob --password file:secret.txt
