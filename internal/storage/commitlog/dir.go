@@ -154,7 +154,7 @@ type Dir struct {
 	began     time.Time // where clock starts
 	// syncAllFrom is the time, by clock, before which syncfs is not tried again.
 	syncAllFrom atomic.Int64
-	use         atomic.Int32  // see rest.go
+	use         atomic.Int32  // see activity.go
 	wake        chan struct{} // there is work for maintain
 	failed      chan struct{}
 	logFailed   chan struct{} // see LogFailures

@@ -10,8 +10,8 @@ import (
 	"github.com/klamm/klamm/internal/storage/wal"
 )
 
-// logFlusher makes the appends of one log durable, and knows how far they are. flush.go has the goroutines that run it, and
-// shared.go its use of the write-ahead log.
+// logFlusher makes the appends of one log durable, and knows how far they are. groupcommit.go has the goroutines that run it, and
+// walappend.go its use of the write-ahead log.
 type logFlusher struct {
 	*logBase
 	store   *segmentStore

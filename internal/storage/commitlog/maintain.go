@@ -15,7 +15,7 @@ import (
 )
 
 // maintain does what is due every second, every few minutes, or when somebody asks, until ctx
-// ends. See rest.go for an idle directory.
+// ends. See activity.go for an idle directory.
 func (d *Dir) maintain(ctx context.Context) {
 	tick := time.NewTimer(cadence.Until(time.Second))
 	defer tick.Stop()

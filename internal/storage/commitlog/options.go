@@ -58,7 +58,7 @@ type Options struct {
 	// Promoting says that it is about to stop (klamm.mirror.promoting).
 	Mirror    string
 	Promoting bool
-	// Standby says that a failover may truncate the mirror's log down to its floor (klamm.mirror.standby); see floor.go.
+	// Standby says that a failover may truncate the mirror's log down to its floor (klamm.mirror.standby); see standbyfloor.go.
 	// MirrorEpoch is the lowest epoch of the mirror that may append (klamm.mirror.epoch).
 	Standby     bool
 	MirrorEpoch int32

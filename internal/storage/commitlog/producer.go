@@ -168,7 +168,7 @@ func before(list []sent, offset int64) []sent {
 
 // producers is the producers' state of one log. The zero value is empty. The log's mu guards it.
 type producers struct {
-	// m has the producers in the heap, among them all with an open transaction. The rest is idle; see eviction.go. Whoever
+	// m has the producers in the heap, among them all with an open transaction. The rest is idle; see producereviction.go. Whoever
 	// checks or applies a batch loads its producer first.
 	m     map[int64]*producer
 	idle  idleProducers

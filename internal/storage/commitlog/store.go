@@ -14,7 +14,7 @@ import (
 )
 
 // segmentStore owns the segments of a log: their list and their open files, the offsets and leader epochs in them, and what is
-// known to be damaged. It depends on no other part of the log. damage.go, index.go and gone.go have more of its methods.
+// known to be damaged. It depends on no other part of the log. damage.go, index.go and missingfiles.go have more of its methods.
 type segmentStore struct {
 	*logBase
 	held atomic.Pointer[Damage] // why appends are refused, or nil

@@ -11,7 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/record"
 )
 
-// This file moves producers between the heap and the files of idle.go.
+// This file moves producers between the heap and the files of idleproducers.go.
 
 const (
 	// defaultHeapProducers is the default of DirOptions.HeapProducers.
