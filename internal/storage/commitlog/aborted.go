@@ -4,13 +4,14 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // Aborted transactions are in two places. txnIndex has those whose markers are at or after txnIndex.storedTo. The earlier
 // ones are in the summaries of their markers' segments, and take memory of the IndexCache while somebody reads them.
 
-// abortedTxnSize is the size of an abortedTxn in memory.
+// abortedTxnSize is the size of an producer.Aborted in memory.
 const abortedTxnSize = 32
 
 // AbortedTxn is an aborted transaction. It holds every record of the producer from offset First up to the marker.
@@ -27,7 +28,7 @@ type AbortedSpan struct {
 func (l *Log) Aborted(from, to int64) (list []AbortedTxn, err error) {
 	err = l.eachAborted(from, to, iosched.Consume,
 		func() { list = nil },
-		func(t abortedTxn) { list = append(list, AbortedTxn{t.producer, t.start}) })
+		func(t producer.Aborted) { list = append(list, AbortedTxn{t.Producer, t.Start}) })
 	return list, err
 }
 
@@ -35,27 +36,27 @@ func (l *Log) Aborted(from, to int64) (list []AbortedTxn, err error) {
 func (l *Log) AbortedSpans(from, to int64) (list []AbortedSpan, err error) {
 	err = l.eachAborted(from, to, iosched.Bulk,
 		func() { list = nil },
-		func(t abortedTxn) { list = append(list, AbortedSpan{AbortedTxn{t.producer, t.start}, t.marker}) })
+		func(t producer.Aborted) { list = append(list, AbortedSpan{AbortedTxn{t.Producer, t.Start}, t.Marker}) })
 	return list, err
 }
 
 // abortedOverlapping returns what eachAborted finds.
-func (l *Log) abortedOverlapping(from, to int64, class iosched.Class) (list []abortedTxn, err error) {
+func (l *Log) abortedOverlapping(from, to int64, class iosched.Class) (list []producer.Aborted, err error) {
 	err = l.eachAborted(from, to, class,
 		func() { list = nil },
-		func(t abortedTxn) { list = append(list, t) })
+		func(t producer.Aborted) { list = append(list, t) })
 	return list, err
 }
 
 // abortedBetween returns the aborted transactions whose markers are from offset from up to offset to.
-func (l *Log) abortedBetween(from, to int64, class iosched.Class) ([]abortedTxn, error) {
+func (l *Log) abortedBetween(from, to int64, class iosched.Class) ([]producer.Aborted, error) {
 	list, err := l.abortedOverlapping(from, to, class)
-	return endingIn(list, from, to), err
+	return producer.EndingIn(list, from, to), err
 }
 
 // eachAborted calls visit for the aborted transactions that begin before offset to, and end at offset from or later. If the
 // segments change meanwhile, it calls restart and begins again.
-func (l *Log) eachAborted(from, to int64, class iosched.Class, restart func(), visit func(abortedTxn)) error {
+func (l *Log) eachAborted(from, to int64, class iosched.Class, restart func(), visit func(producer.Aborted)) error {
 	ss := &l.store
 	for {
 		// The lists of one moment belong together: each transaction is either before storedTo or in txns.aborted.
@@ -91,7 +92,7 @@ func (l *Log) eachAborted(from, to int64, class iosched.Class, restart func(), v
 
 // visitStored is eachAborted for the transactions before storedTo. It reports false if no later one can overlap.
 func (ss *segmentStore) visitStored(segs segmentList, txns *txnIndex, from, to int64, class iosched.Class,
-	visit func(abortedTxn)) (more bool, err error) {
+	visit func(producer.Aborted)) (more bool, err error) {
 	for i := max(0, segs.search(from)); i+1 < len(segs) && segs[i].base < txns.storedTo; i++ {
 		if segs[i].base-txns.longest >= to { // the transactions of this and all later segments began after to
 			break
@@ -101,7 +102,7 @@ func (ss *segmentStore) visitStored(segs segmentList, txns *txnIndex, from, to i
 		if err != nil {
 			return false, err
 		}
-		if !visitOverlapping(endingIn(list, from, txns.storedTo), from, to, visit) {
+		if !visitOverlapping(producer.EndingIn(list, from, txns.storedTo), from, to, visit) {
 			return false, nil
 		}
 	}
@@ -110,7 +111,7 @@ func (ss *segmentStore) visitStored(segs segmentList, txns *txnIndex, from, to i
 
 // abortedIn returns the aborted transactions whose markers are in the sealed segment i. None of those that are needed is longer
 // than longest.
-func (ss *segmentStore) abortedIn(segs segmentList, i int, longest int64, class iosched.Class) ([]abortedTxn, error) {
+func (ss *segmentStore) abortedIn(segs segmentList, i int, longest int64, class iosched.Class) ([]producer.Aborted, error) {
 	s := segs[i]
 	ss.st.Lock()
 	list, loaded := s.aborted, s.abortedLoaded
@@ -146,7 +147,7 @@ func (ss *segmentStore) abortedIn(segs segmentList, i int, longest int64, class 
 }
 
 // storedAborted returns the list in the summary of a segment that ends at offset end, and false if there is no intact one.
-func (ss *segmentStore) storedAborted(s *segment, end int64) ([]abortedTxn, bool, error) {
+func (ss *segmentStore) storedAborted(s *segment, end int64) ([]producer.Aborted, bool, error) {
 	head, name, err := ss.readSummary(s, end)
 	if head == nil {
 		return nil, false, err
@@ -158,11 +159,11 @@ func (ss *segmentStore) storedAborted(s *segment, end int64) ([]abortedTxn, bool
 // transaction spans.
 //
 // Damage is an error here. It may have been a marker, and then readers would take the aborted records for committed ones.
-func (ss *segmentStore) findAborted(segs segmentList, i int, end, longest int64, class iosched.Class) ([]abortedTxn, error) {
+func (ss *segmentStore) findAborted(segs segmentList, i int, end, longest int64, class iosched.Class) ([]producer.Aborted, error) {
 	base := segs[i].base
 	first := max(0, segs.search(base-longest))
 
-	var list []abortedTxn
+	var list []producer.Aborted
 	open := map[int64]int64{} // first offsets by producer
 	visit := func(b record.Batch, _ int64) error {
 		id := b.ProducerID()
@@ -171,9 +172,9 @@ func (ss *segmentStore) findAborted(segs segmentList, i int, end, longest int64,
 		case !b.IsTransactional():
 		case b.IsControl():
 			delete(open, id)
-			if kind, _, ok := marker(b); ok && isOpen && kind == record.ControlAbort && b.BaseOffset() >= base {
+			if kind, _, ok := producer.ParseMarker(b); ok && isOpen && kind == record.ControlAbort && b.BaseOffset() >= base {
 				// Transactions that began before the first segment are not known, so stable has to rule out nothing.
-				list = append(list, abortedTxn{producer: id, start: start, marker: b.BaseOffset(), stable: 0})
+				list = append(list, producer.Aborted{Producer: id, Start: start, Marker: b.BaseOffset(), Stable: 0})
 			}
 		case !isOpen:
 			open[id] = b.BaseOffset()
@@ -208,14 +209,11 @@ func (l *Log) storeAborted() {
 		to = ss.segs[i+1].base
 	}
 
-	if len(endingIn(l.txns.aborted, 0, to)) >= l.d.leastStored() {
+	if len(producer.EndingIn(l.txns.aborted, 0, to)) >= l.d.opt.leastStored() {
 		l.txns.store(to)
 		ss.stale, l.base = true, nil // the next base is without them
 	}
 }
-
-// leastStored is how many aborted transactions are worth leaving the memory.
-func (d *Dir) leastStored() int { return max(1, d.opt.HeapProducers/16) }
 
 // unstoreAborted takes the aborted transactions of segment i back into memory, before a truncation to offset to in it. It returns
 // a function that completes this, and is called with st held. change and mu are held.
@@ -236,7 +234,7 @@ func (l *Log) unstoreAborted(i int, to int64) (commit func(), err error) {
 	}
 
 	return func() {
-		l.txns.aborted = slices.Concat(endingIn(list, 0, storedTo), l.txns.aborted)
+		l.txns.aborted = slices.Concat(producer.EndingIn(list, 0, storedTo), l.txns.aborted)
 		l.txns.storedTo = s.base
 		l.txns.forgetBefore(ss.start)
 	}, err

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -266,7 +267,7 @@ func TestWhatHasExpiredStaysSoAfterATruncation(t *testing.T) {
 	a.l.ExpireProducers(a.now)
 
 	a.must(a.l.Truncate(a.l.Bounds().End - 1))
-	if known, files := producersOf(t, a.l), a.files(idleExtension); len(known) != 1 || len(files) > 0 {
+	if known, files := producersOf(t, a.l), a.files(producer.IdleExtension); len(known) != 1 || len(files) > 0 {
 		t.Errorf("%d producers are known, and these files are left: %v", len(known), files)
 	}
 }
@@ -285,7 +286,7 @@ func TestWhatHasExpiredStaysSoAfterAKill(t *testing.T) {
 		a.must(a.d.checkpointNow(a.d.due))
 
 		a.restart()
-		if n := len(a.l.prod.m) + int(a.l.prod.idle.count); n > 0 {
+		if n := a.l.prod.Len() + int(a.l.prod.IdleLen()); n > 0 {
 			t.Errorf("flushed %t: %d producers are known again", flushed, n)
 		}
 	}
@@ -352,7 +353,7 @@ func TestSegmentsOfAnOlderReleaseGetSummariesWithoutBeingRead(t *testing.T) {
 	a.must(a.d.stop())
 	a.must(dropAmendments(a.mem))
 
-	a.restart(summaryExtension, idleExtension)
+	a.restart(summaryExtension, producer.IdleExtension)
 	a.checkpoint()
 	a.wantRead("the first checkpoint", agedSegment/4)
 
@@ -366,7 +367,7 @@ func TestAnOlderReleaseReadsTheLogIfTheJournalIsIncomplete(t *testing.T) {
 	a.must(a.d.stop())
 	a.must(dropAmendments(a.mem))
 
-	a.restart(summaryExtension, idleExtension)
+	a.restart(summaryExtension, producer.IdleExtension)
 	if a.d.clean {
 		t.Error("an older release would take the journal for complete")
 	}
@@ -376,14 +377,14 @@ func TestAnOlderReleaseReadsTheLogIfTheJournalIsIncomplete(t *testing.T) {
 func TestCacheFilesThatBelongToNothingAreRemoved(t *testing.T) {
 	a := agedHistory(t)
 	a.must(a.d.stop())
-	want := a.files(summaryExtension, idleExtension)
-	for _, name := range []string{segmentID{base: 5}.summaryName(), idleName(1 << 30)} {
-		a.must(putFile(a.fs, a.l.path(name), []byte("x"), disk.File.Sync))
+	want := a.files(summaryExtension, producer.IdleExtension)
+	for _, name := range []string{segmentID{base: 5}.summaryName(), producer.IdleName(1 << 30)} {
+		a.must(disk.PutFile(a.fs, a.l.path(name), []byte("x"), disk.File.Sync))
 	}
 
 	a.restart()
 	a.checkpoint()
-	if got := a.files(summaryExtension, idleExtension); !slices.Equal(got, want) {
+	if got := a.files(summaryExtension, producer.IdleExtension); !slices.Equal(got, want) {
 		t.Errorf("the files are %v, want %v", got, want)
 	}
 }
@@ -392,7 +393,7 @@ func TestLostCacheFilesAreBuiltAgain(t *testing.T) {
 	a := agedHistory(t)
 	a.must(a.d.stop())
 
-	a.restart(summaryExtension, idleExtension, ".index")
+	a.restart(summaryExtension, producer.IdleExtension, ".index")
 	a.wantHistory()
 	a.checkpoint()
 
@@ -457,7 +458,7 @@ func TestACheckpointCostsWhatHasChanged(t *testing.T) {
 		if round == 1 {
 			a.must(a.d.stop())
 			a.restart()
-			if n := a.fs.read[idleExtension] + a.fs.read[summaryExtension] + a.fs.read[".log"]; n > 0 {
+			if n := a.fs.read[producer.IdleExtension] + a.fs.read[summaryExtension] + a.fs.read[".log"]; n > 0 {
 				t.Errorf("a clean start read %d bytes of the partition", n)
 			}
 		}
@@ -468,16 +469,16 @@ func TestIdleProducersLeaveTheHeap(t *testing.T) {
 	a := newAgedLog(t, DirOptions{}, 1<<30)
 	a.send(batch(t, inTransaction(1, 0, 0), 1, 1, 10))
 	a.producers(1000, 20_000)
-	if n := len(a.l.prod.m); n > defaultHeapProducers {
+	if n := a.l.prod.Len(); n > defaultHeapProducers {
 		t.Errorf("%d producers are in the heap", n)
 	}
-	if a.fs.read[idleExtension] > 0 || a.fs.syncs > 10 {
-		t.Errorf("new producers cost %d bytes of reads and %d syncs", a.fs.read[idleExtension], a.fs.syncs)
+	if a.fs.read[producer.IdleExtension] > 0 || a.fs.syncs > 10 {
+		t.Errorf("new producers cost %d bytes of reads and %d syncs", a.fs.read[producer.IdleExtension], a.fs.syncs)
 	}
 
 	a.now = a.now.Add(2 * time.Minute)
 	a.d.checkpointFlushed(a.now)
-	if n := len(a.l.prod.m); n != 1 || a.l.counted.heap != 1 || a.l.counted.files != 20_000 {
+	if n := a.l.prod.Len(); n != 1 || a.l.counted.heap != 1 || a.l.counted.files != 20_000 {
 		t.Errorf("%d producers are in the heap, and the metrics have %+v", n, a.l.counted)
 	}
 
@@ -497,7 +498,7 @@ func TestMoreActiveProducersThanTheLimitStayInTheHeap(t *testing.T) {
 		}
 	}
 
-	if n := a.fs.read[idleExtension] + a.fs.written[idleExtension]; n > 0 {
+	if n := a.fs.read[producer.IdleExtension] + a.fs.written[producer.IdleExtension]; n > 0 {
 		t.Errorf("the last round moved %d bytes", n)
 	}
 }
@@ -554,7 +555,7 @@ func naiveState(history []record.Batch) (states []ProducerState, aborted []Abort
 			continue
 		}
 
-		if kind, _, _ := marker(b); kind == record.ControlAbort && p.TxnStart >= 0 {
+		if kind, _, _ := producer.ParseMarker(b); kind == record.ControlAbort && p.TxnStart >= 0 {
 			aborted = append(aborted, AbortedSpan{AbortedTxn{p.ID, p.TxnStart}, b.BaseOffset()})
 		}
 		p.TxnStart, p.CoordinatorEpoch = -1, 3
@@ -646,7 +647,7 @@ func (a *agedLog) restartAtRandom(r *rand.Rand) {
 	if r.IntN(5) == 0 {
 		a.must(dropAmendments(a.mem))
 	}
-	for _, name := range a.files(journalFile, recentFile, summaryExtension, idleExtension, ".index") {
+	for _, name := range a.files(journalFile, recentFile, summaryExtension, producer.IdleExtension, ".index") {
 		if r.IntN(8) == 0 {
 			a.must(a.fs.Remove(name))
 		}

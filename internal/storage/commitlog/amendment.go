@@ -4,6 +4,9 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+
+	"github.com/klamm/klamm/internal/storage/commitlog/framing"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 )
 
 // A partition has two frames in the journal: a base, which is a unit as every release reads it, and perhaps an amendment, which
@@ -21,9 +24,6 @@ const (
 // incompleteUntil marks the last segment of a base that lacks idle producers or aborted transactions. No file has that name, so
 // an older release does not believe the base, and reads the log.
 const incompleteUntil = math.MaxInt64
-
-// leastAmended is how many segments, producers and aborted transactions a base has before an amendment is worth it.
-func (d *Dir) leastAmended() int { return d.leastEvicted() / 4 }
 
 // amendmentKey returns the key of a partition's amendment in journal.units. It is no partition's name.
 func amendmentKey(name string) string { return name + "/" }
@@ -48,7 +48,7 @@ func (u *unit) incomplete() bool { return len(u.idle) > 0 || u.storedTo > 0 }
 // So every other change of the producers forgets the base, and a change of the segments makes it differ from them.
 func (l *Log) amendable() bool {
 	b, segs := l.base, l.store.segs
-	if b == nil || b != l.journaled.Load() || b.credit <= l.d.leastAmended() || len(segs) == 0 {
+	if b == nil || b != l.journaled.Load() || b.credit <= l.d.opt.leastAmended() || len(segs) == 0 {
 		return false
 	}
 	return slices.Equal(segs, b.segs) || l.d.hooks.amendAlways
@@ -68,12 +68,12 @@ func (d *Dir) appendEntry(b []byte, u *unit) (_ []byte, baseSize int) {
 	case u.incomplete():
 		base.segs = slices.Clone(u.segs)
 		if !d.hooks.unmarkedBase {
-			base.segs[len(u.segs)-1].until = incompleteUntil
+			base.segs[len(u.segs)-1].Until = incompleteUntil
 		}
 		amendment.prod, amendment.aborted = nil, nil
 	}
 
-	b = appendFrame(b, frameUnit, func(b []byte) []byte { return appendUnit(b, &base) })
+	b = framing.Append(b, frameUnit, func(b []byte) []byte { return appendUnit(b, &base) })
 	baseSize = len(b) - from
 	if u.incomplete() {
 		amendment.segs = u.segs[len(u.segs)-1:]
@@ -85,9 +85,9 @@ func (d *Dir) appendEntry(b []byte, u *unit) (_ []byte, baseSize int) {
 // appendAmendment appends the frame for a unit with only the last segment. If replaces is set, the base's producers and
 // aborted transactions do not count.
 func appendAmendment(b []byte, u *unit, replaces bool) []byte {
-	return appendFrame(b, frameGone, func(b []byte) []byte {
+	return framing.Append(b, frameGone, func(b []byte) []byte {
 		b = append(b, amendmentPrefix[1:]...)
-		name := u.id.dir()
+		name := u.id.Dir()
 		b = append(binary.AppendUvarint(b, uint64(len(name))), name...)
 
 		flag := byte(0)
@@ -97,7 +97,7 @@ func appendAmendment(b []byte, u *unit, replaces bool) []byte {
 		b = append(b, flag)
 		b = binary.AppendUvarint(b, uint64(u.storedTo))
 		b = binary.AppendUvarint(b, uint64(u.longest))
-		b = appendIdleRefs(b, u.idle)
+		b = producer.AppendIdleRefs(b, u.idle)
 		return appendUnit(b, u)
 	})
 }
@@ -122,14 +122,14 @@ func amendedName(payload []byte) (name string, rest []byte, ok bool) {
 		return "", nil, false
 	}
 
-	r := unitReader{b: payload[n:]}
-	name = string(r.bytes(r.uint()))
-	return name, r.b, !r.bad
+	r := framing.NewReader(payload[n:])
+	name = string(r.Bytes(r.Uint()))
+	return name, r.Rest(), !r.Bad()
 }
 
 // parseEntry returns the unit in the frames of a base and, if one follows, its amendment.
 func parseEntry(b []byte) (*unit, error) {
-	p, n := nextFrame(b)
+	p, n := framing.Next(b)
 	if n == 0 || p[0] != frameUnit {
 		return nil, errUnit
 	}
@@ -142,7 +142,7 @@ func parseEntry(b []byte) (*unit, error) {
 		return base, nil
 	}
 
-	p, _ = nextFrame(b[n:])
+	p, _ = framing.Next(b[n:])
 	_, rest, ok := amendedName(p)
 	if !ok {
 		return nil, errUnit
@@ -152,17 +152,17 @@ func parseEntry(b []byte) (*unit, error) {
 
 // amend returns a base as an amendment changes it.
 func amend(base *unit, amendment []byte) (*unit, error) {
-	r := unitReader{b: amendment}
-	replaces := r.uint() == 1
-	storedTo, longest := r.uint(), r.uint()
-	idle := r.idleRefs()
+	r := framing.NewReader(amendment)
+	replaces := r.Uint() == 1
+	storedTo, longest := r.Uint(), r.Uint()
+	idle := producer.ReadIdleRefs(r)
 
-	u, err := parseUnit(r.b)
+	u, err := parseUnit(r.Rest())
 	if err != nil {
 		return nil, err
 	}
 	n := len(base.segs)
-	if n == 0 || len(u.segs) != 1 || u.segs[0].base != base.segs[n-1].base || storedTo > u.segs[0].base {
+	if n == 0 || len(u.segs) != 1 || u.segs[0].Base != base.segs[n-1].Base || storedTo > u.segs[0].Base {
 		return nil, errUnit
 	}
 
@@ -176,6 +176,6 @@ func amend(base *unit, amendment []byte) (*unit, error) {
 	// Of two states of a producer, producers.restore takes the later.
 	u.basePoint = base.point
 	u.prod = append(base.prod, u.prod...)
-	u.aborted = slices.Concat(endingIn(base.aborted, max(u.start, storedTo), base.point), u.aborted)
+	u.aborted = slices.Concat(producer.EndingIn(base.aborted, max(u.start, storedTo), base.point), u.aborted)
 	return u, nil
 }

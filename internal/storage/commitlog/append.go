@@ -8,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 )
 
 // Entry is what one request appends to a log, and the result.
@@ -56,7 +57,7 @@ type scratch struct {
 	pieces [][]byte
 	buf    []byte
 	head   []byte
-	undo   []undo
+	undo   []producer.Undo
 	run    []*Entry
 }
 
@@ -164,21 +165,21 @@ func (a *appending) all(entries []*Entry) error {
 		mark, next := len(a.sc.undo), a.next
 		first, ok := a.prepare(e)
 		if !ok {
-			a.l.prod.revert(a.sc.undo[mark:])
+			a.l.prod.Revert(a.sc.undo[mark:])
 			a.sc.undo, a.next = a.sc.undo[:mark], next
 			continue
 		}
 		if a.must(e, first) {
 			// The entry starts a new segment. What comes before it is written first, so the entry
 			// is taken out of the producers' state and prepared again.
-			a.l.prod.revert(a.sc.undo[mark:])
+			a.l.prod.Revert(a.sc.undo[mark:])
 			a.sc.undo, a.next = a.sc.undo[:mark], next
 			err := a.write()
 			if err == nil {
 				err = a.roll(next)
 			}
 			if err != nil {
-				a.l.prod.revert(a.sc.undo)
+				a.l.prod.Revert(a.sc.undo)
 				return err
 			}
 			a.prepare(e)
@@ -188,7 +189,7 @@ func (a *appending) all(entries []*Entry) error {
 		a.bytes += len(e.Records)
 	}
 	if err := a.write(); err != nil {
-		a.l.prod.revert(a.sc.undo)
+		a.l.prod.Revert(a.sc.undo)
 		return err
 	}
 	return nil
@@ -223,19 +224,19 @@ func (a *appending) prepare(e *Entry) (first record.Batch, ok bool) {
 				return nil, false
 			}
 			if b.ProducerID() >= 0 {
-				dup, err := a.l.prod.check(e, b)
+				dup, err := a.l.prod.Check(b, e.Guard, e.FromZero)
 				if err != nil {
 					e.Err = err
 					return nil, false
 				}
 				if dup != nil {
-					e.Duplicate, e.BaseOffset, e.LastOffset = true, dup.offset-int64(dup.delta), dup.offset
+					e.Duplicate, e.BaseOffset, e.LastOffset = true, dup.Offset-int64(dup.Delta), dup.Offset
 					return nil, false
 				}
 			}
 		}
 		if e.Marker {
-			at, err := a.l.prod.checkMarker(e, b)
+			at, err := a.l.prod.CheckMarker(b, e.Guard, e.NewEpoch)
 			if err != nil {
 				e.Err = err
 				return nil, false
@@ -248,7 +249,7 @@ func (a *appending) prepare(e *Entry) (first record.Batch, ok bool) {
 		b.SetBaseOffset(a.next)
 		b.SetLeaderEpoch(a.epoch)
 		if b.ProducerID() >= 0 {
-			a.l.prod.apply(b, a.now, &a.sc.undo)
+			a.l.prod.Apply(b, a.now, &a.sc.undo)
 		}
 		if first == nil {
 			first = b
@@ -299,7 +300,7 @@ func (a *appending) write() error {
 	shared := l.flusher.sharing(s, a.bytes, a.o)
 	point := l.flusher.flushed
 	a.flush = l.flusher.noteAppend(a.from, a.next, a.bytes, a.clock, shared) >= a.o.FlushMessages
-	l.store.eps = l.store.eps.note(a.epoch, a.from)
+	l.store.eps = l.store.eps.Note(a.epoch, a.from)
 	l.store.publish(s, a.sc.pieces, a.now, a.next)
 	l.txns.update(&l.prod)
 	if s.indexFile.known && s.size-int64(s.indexFile.last) >= unsavedAtAppend*minIndexInterval {
@@ -340,7 +341,7 @@ func (a *appending) roll(base int64) error {
 // evict keeps the producers in the heap within their limit. It comes last, because an undo points into the heap.
 func (a *appending) evict() {
 	l := a.l
-	if a.wrote > 0 && l.prod.evictExcess(l.dir()) {
+	if a.wrote > 0 && l.prod.EvictExcess(l.dir().idleFiles()) {
 		l.producersChanged()
 	}
 	l.countProducers()
@@ -433,7 +434,7 @@ func (a *appending) follow(batches []byte, compacted int64) error {
 		return err
 	}
 
-	next, epoch := l.store.end, l.store.eps.last()
+	next, epoch := l.store.end, l.store.eps.Last()
 	var gaps purges
 	for rest := batches; len(rest) > 0; {
 		b, r, err := record.Next(rest)
@@ -482,14 +483,14 @@ func (a *appending) follow(batches []byte, compacted int64) error {
 		for p := rest[:n]; len(p) > 0; {
 			c, p2, _ := record.Next(p)
 			if c.ProducerID() >= 0 {
-				l.prod.apply(c, a.now, &a.sc.undo)
+				l.prod.Apply(c, a.now, &a.sc.undo)
 			}
 			p = p2
 		}
 		a.sc.pieces = append(a.sc.pieces, rest[:n])
 		a.bytes, a.from, a.next, a.epoch = n, b.BaseOffset(), end, epoch
 		if err := a.write(); err != nil {
-			l.prod.revert(a.sc.undo)
+			l.prod.Revert(a.sc.undo)
 			return err
 		}
 		rest = r

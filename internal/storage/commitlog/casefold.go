@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -40,7 +41,7 @@ func parseAlias(dir string) (name string, n int, ok bool) {
 	if name = dir; n > 0 {
 		name = strings.Replace(dir, strings.Repeat("+", n), "-", 1)
 	}
-	_, ok = parseDir(name)
+	_, ok = layout.ParseDir(name)
 	return name, n, ok && alias(name, n) == dir
 }
 
@@ -88,7 +89,7 @@ func (c *caseFS) split(p string) (name, file string) {
 	if path.Dir(p) != c.root {
 		p, file = path.Dir(p), path.Base(p)
 	}
-	if _, ok := parseDir(path.Base(p)); !ok || path.Dir(p) != c.root {
+	if _, ok := layout.ParseDir(path.Base(p)); !ok || path.Dir(p) != c.root {
 		return "", ""
 	}
 	return path.Base(p), file

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/cadence"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
@@ -180,7 +181,7 @@ func (l *Log) unit() *unit { return l.unitFrom(0, 0) }
 
 // unitFrom is unit with only the producers and aborted transactions from an offset on, and the segments from an index on.
 func (l *Log) unitFrom(offset int64, segment int) *unit {
-	u := &unit{id: l.id, prod: l.prod.since(offset), idle: l.prod.idle.refs()}
+	u := &unit{id: l.id, prod: l.prod.Since(offset), idle: l.prod.IdleRefs()}
 
 	l.store.st.Lock()
 	defer l.store.st.Unlock()
@@ -191,7 +192,7 @@ func (l *Log) unitFrom(offset int64, segment int) *unit {
 	}
 	u.eps = append(u.eps, l.store.eps...)
 	u.ended = coalesced(l.txns.ended)
-	u.aborted = endingIn(l.txns.aborted, offset, math.MaxInt64)
+	u.aborted = producer.EndingIn(l.txns.aborted, offset, math.MaxInt64)
 	u.storedTo, u.longest = l.txns.storedTo, l.txns.longest
 	u.cleaned, u.cleanedAt, u.purged = l.compactor.cleaned.to, l.compactor.cleaned.at, l.compactor.cleaned.purges.end
 	for _, d := range l.store.damage {
@@ -252,7 +253,7 @@ func (d *Dir) write(units []captured) error {
 				return err
 			}
 		}
-		placeEntry(refs, c.u.id.dir(), len(frames), baseSize, len(frame))
+		placeEntry(refs, c.u.id.Dir(), len(frames), baseSize, len(frame))
 		frames, grouped = append(frames, frame...), append(grouped, c)
 	}
 	return flush()

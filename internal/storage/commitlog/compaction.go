@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 )
 
 // compaction decides which records stay in a log that is cleaned. It gets the log's batches in their order, twice: index learns
@@ -34,7 +35,7 @@ type compaction struct {
 	pinned    int64 // tombstones and markers from this offset on stay
 	keys      *offsetMap
 	producers map[int64]lastBatch
-	aborted   map[int64][]abortedTxn // by producer, in the order of their markers
+	aborted   map[int64][]producer.Aborted // by producer, in the order of their markers
 
 	indexed int64          // all records from first up to this offset are in keys
 	open    map[int64]bool // producers with batches of the current transaction
@@ -155,7 +156,7 @@ func (c *compaction) marker(b record.Batch) (record.Batch, error) {
 	if b.Count() == 0 {
 		return nil, nil
 	}
-	if _, _, ok := marker(b); !ok {
+	if _, _, ok := producer.ParseMarker(b); !ok {
 		return b, nil
 	}
 	open := c.open[b.ProducerID()]
@@ -224,8 +225,8 @@ func (c *compaction) isAborted(b record.Batch) bool {
 		return false
 	}
 	list := c.aborted[b.ProducerID()]
-	i := sort.Search(len(list), func(i int) bool { return list[i].marker >= b.BaseOffset() })
-	return i < len(list) && list[i].start <= b.BaseOffset()
+	i := sort.Search(len(list), func(i int) bool { return list[i].Marker >= b.BaseOffset() })
+	return i < len(list) && list[i].Start <= b.BaseOffset()
 }
 
 // isLastOf reports whether b has the last state of an active producer.
@@ -238,4 +239,13 @@ func (c *compaction) isLastOf(b record.Batch) bool {
 		return b.LastOffset() == p.offset
 	}
 	return b.IsControl() && b.ProducerEpoch() == p.epoch
+}
+
+// lastBatches returns the last batch of each of these producers.
+func lastBatches(list []producer.Producer) map[int64]lastBatch {
+	all := make(map[int64]lastBatch, len(list))
+	for i := range list {
+		all[list[i].ID] = lastBatch{list[i].State().LastOffset, list[i].Epoch}
+	}
+	return all
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -84,7 +85,7 @@ func committed(l *Log, from int64, most int) (got []modelRecord, err error) {
 				open[aborted[0].Producer], aborted = true, aborted[1:]
 			}
 			if b.IsControl() {
-				if t, _, ok := marker(b); ok && t == record.ControlAbort {
+				if t, _, ok := producer.ParseMarker(b); ok && t == record.ControlAbort {
 					delete(open, b.ProducerID())
 				}
 				continue

@@ -714,9 +714,9 @@ func (c *crasher) damage(m *disk.Mem) error {
 		}
 		name, pos = d.path+"/klamm.wal/"+files[c.rng.IntN(len(files))].Name(), c.rng.Int64N(c.opt.WALFileBytes)
 	} else {
-		dir := crashID.dir()
+		dir := crashID.Dir()
 		if c.rng.IntN(2) == 0 {
-			dir = nearID.dir()
+			dir = nearID.Dir()
 		}
 		if len(logs[dir]) == 0 {
 			return nil

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/framing"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -47,10 +49,10 @@ func (c *crasher) agedBatch(n int) (o record.BuilderOptions, marker record.Batch
 
 // cacheFiles returns the paths of the log's cache files.
 func cacheFiles(m *disk.Mem) (names []string) {
-	dir := path.Join("data", crashID.dir())
+	dir := path.Join("data", crashID.Dir())
 	list, _ := m.List(dir)
 	for _, e := range list {
-		if ext := path.Ext(e.Name()); ext == ".index" || ext == summaryExtension || ext == idleExtension {
+		if ext := path.Ext(e.Name()); ext == ".index" || ext == summaryExtension || ext == producer.IdleExtension {
 			names = append(names, path.Join(dir, e.Name()))
 		}
 	}
@@ -69,7 +71,7 @@ var foreignCaches = sync.OnceValue(func() map[string][][]byte {
 		_ = c.d.Close()
 
 		for _, name := range cacheFiles(c.mem) {
-			b, _ := readSmall(c.mem, name, anySize)
+			b, _ := disk.ReadFile(c.mem, name, disk.AnySize)
 			files[name] = append(files[name], b)
 		}
 	}
@@ -79,7 +81,7 @@ var foreignCaches = sync.OnceValue(func() map[string][][]byte {
 // spoilCaches removes cache files, damages them, or replaces them with intact ones that describe other bytes.
 func (c *crasher) spoilCaches(m *disk.Mem) error {
 	for _, name := range cacheFiles(m) {
-		b, err := readSmall(m, name, anySize)
+		b, err := disk.ReadFile(m, name, disk.AnySize)
 		if err != nil {
 			return err
 		}
@@ -90,7 +92,7 @@ func (c *crasher) spoilCaches(m *disk.Mem) error {
 			b = nil
 		case r == 1 && len(b) > 0:
 			b[c.rng.IntN(len(b))] ^= 1 << c.rng.IntN(8)
-		case r == 2 && strings.HasSuffix(name, idleExtension):
+		case r == 2 && strings.HasSuffix(name, producer.IdleExtension):
 			b = withOtherSequences(b)
 		case r < 4 && len(foreign) > 0:
 			b = foreign[c.rng.IntN(len(foreign))]
@@ -102,7 +104,7 @@ func (c *crasher) spoilCaches(m *disk.Mem) error {
 			return err
 		}
 		if len(b) > 0 {
-			if err := putFile(m, name, b, disk.File.Sync); err != nil {
+			if err := disk.PutFile(m, name, b, disk.File.Sync); err != nil {
 				return err
 			}
 		}
@@ -112,13 +114,13 @@ func (c *crasher) spoilCaches(m *disk.Mem) error {
 
 // withOtherSequences returns an intact file of idle producers that has the same size, and belongs to another log.
 func withOtherSequences(b []byte) (other []byte) {
-	for list, n := parseIdleBlock(b); n > 0; list, n = parseIdleBlock(b) {
+	for list, n := producer.ParseIdleBlock(b); n > 0; list, n = producer.ParseIdleBlock(b) {
 		for i := range list {
-			for k := range list[i].n {
-				list[i].batches[k].seq ^= 1
+			for k := range list[i].N {
+				list[i].Batches[k].Seq ^= 1
 			}
 		}
-		other = appendFrame(other, idleVersion, func(b []byte) []byte { return appendProducers(b, list) })
+		other = producer.AppendIdleBlock(other, list)
 		b = b[n:]
 	}
 	return other
@@ -127,15 +129,15 @@ func withOtherSequences(b []byte) (other []byte) {
 // dropAmendments leaves of the journal what release 0.6 reads.
 func dropAmendments(m *disk.Mem) error {
 	name := path.Join("data", journalFile)
-	b, _ := readSmall(m, name, anySize)
+	b, _ := disk.ReadFile(m, name, disk.AnySize)
 
 	var old []byte
-	for p, n := nextFrame(b); n > 0; p, n = nextFrame(b) {
+	for p, n := framing.Next(b); n > 0; p, n = framing.Next(b) {
 		frame := b[:n]
 		if p[0] == frameGroup {
-			frame = appendFrame(nil, frameGroup, func(group []byte) []byte {
+			frame = framing.Append(nil, frameGroup, func(group []byte) []byte {
 				for rest := p[1:]; len(rest) > 0; {
-					inner, size := nextFrame(rest)
+					inner, size := framing.Next(rest)
 					if _, _, ok := amendedName(inner); !ok && string(inner) != cleanPrefix {
 						group = append(group, rest[:size]...)
 					}
@@ -150,7 +152,7 @@ func dropAmendments(m *disk.Mem) error {
 	if len(old) == 0 {
 		return nil
 	}
-	return replaceFile(m, name, old)
+	return disk.ReplaceFile(m, name, old)
 }
 
 // compareState checks what the log says about transactions and positions against the batches that it has.
@@ -175,7 +177,7 @@ func compareState(l *Log, batches []record.Batch) error {
 		ended, wantAborted := int64(-1), false
 		ends := func(m record.Batch) bool { return m.IsControl() && m.ProducerID() == b.ProducerID() }
 		if k := slices.IndexFunc(batches[i:], ends); k >= 0 {
-			kind, _, _ := marker(batches[i+k])
+			kind, _, _ := producer.ParseMarker(batches[i+k])
 			ended, wantAborted = batches[i+k].BaseOffset(), kind == record.ControlAbort
 		}
 

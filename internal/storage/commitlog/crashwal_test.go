@@ -44,8 +44,8 @@ func copyFiles(to, from *disk.Mem, dir string) error {
 			continue
 		}
 
-		b, readErr := readSmall(from, name, anySize)
-		err = errors.Join(err, readErr, replaceFile(to, name, b))
+		b, readErr := disk.ReadFile(from, name, disk.AnySize)
+		err = errors.Join(err, readErr, disk.ReplaceFile(to, name, b))
 	}
 	return err
 }

@@ -17,6 +17,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/storage/iosched"
 	"github.com/klamm/klamm/internal/storage/wal"
@@ -189,9 +191,10 @@ type sealed struct {
 	s     *segment
 }
 
-const (
-	ballastFile = "klamm.ballast"
-)
+const ballastFile = "klamm.ballast"
+
+// defaultHeapProducers is the default of DirOptions.HeapProducers.
+const defaultHeapProducers = 4096
 
 // OpenDir locks a log directory that InitDir has created, and reads its journal. If the last
 // stop was not clean, it recovers all logs, several at a time. It refuses a directory that
@@ -311,15 +314,21 @@ func (o DirOptions) normal() DirOptions {
 	return o
 }
 
+// leastStored is how many aborted transactions are worth leaving the memory.
+func (o *DirOptions) leastStored() int { return max(1, o.HeapProducers/16) }
+
+// leastAmended is how many segments, producers and aborted transactions a base has before an amendment is worth it.
+func (o *DirOptions) leastAmended() int { return producer.LeastEvicted(o.HeapProducers) / 4 }
+
 // upgrade gives a directory the format of this version: every log gets the file that marks
 // its start. Then meta.properties makes older versions refuse the directory, before anything
 // is written that they would not understand.
 func (d *Dir) upgrade() error {
 	var made []*Log
 	for _, id := range d.Found() {
-		l := d.found[id.dir()]
+		l := d.found[id.Dir()]
 		if l == nil {
-			u, err := d.journal.unit(id.dir())
+			u, err := d.journal.unit(id.Dir())
 			if err != nil {
 				return err
 			}
@@ -376,16 +385,16 @@ func (d *Dir) begin() error {
 			}
 			if isDeleted(e.Name()) {
 				d.trash = append(d.trash, trash{path.Join(d.path, e.Name()), time.Now()})
-			} else if id, ok := parseDir(e.Name()); ok {
+			} else if id, ok := layout.ParseDir(e.Name()); ok {
 				ids = append(ids, id)
 			}
 		}
 		seen := map[string]bool{}
 		for _, id := range ids {
-			seen[id.dir()] = true
+			seen[id.Dir()] = true
 		}
 		for name := range d.journal.units {
-			if id, ok := parseDir(name); ok && !seen[name] {
+			if id, ok := layout.ParseDir(name); ok && !seen[name] {
 				ids = append(ids, id)
 			}
 		}
@@ -435,13 +444,13 @@ func (d *Dir) recoverAll(ids []ID) error {
 				next++
 				mu.Unlock()
 				l := d.newLog(id)
-				u, err := d.journal.unit(id.dir())
+				u, err := d.journal.unit(id.Dir())
 				if err == nil {
 					if u != nil {
 						l.id = u.id
 					}
-					recent, _ := d.recent.unit(id.dir()) // it can be done without
-					l.unreplayed = shared[id.dir()]
+					recent, _ := d.recent.unit(id.Dir()) // it can be done without
+					l.unreplayed = shared[id.Dir()]
 					err = l.recover(u, recent)
 				}
 				if err == nil && unsynced {
@@ -449,15 +458,15 @@ func (d *Dir) recoverAll(ids []ID) error {
 				}
 				none := errors.Is(err, disk.ErrNoDescriptor) || errors.Is(err, disk.ErrFull)
 				if err != nil && !none {
-					l.fail(fmt.Errorf("recover %s: %w", id.dir(), err))
-					err = l.keepShared(shared[id.dir()])
+					l.fail(fmt.Errorf("recover %s: %w", id.Dir(), err))
+					err = l.keepShared(shared[id.Dir()])
 					none = err != nil
 				}
 				mu.Lock()
 				if none {
 					lacking, next = err, len(ids)
 				}
-				d.found[id.dir()] = l
+				d.found[id.Dir()] = l
 				mu.Unlock()
 			}
 		})
@@ -550,14 +559,14 @@ func (d *Dir) Found() []ID {
 	seen := map[string]ID{}
 	d.journal.mu.Lock()
 	for name := range d.journal.units {
-		if id, ok := parseDir(name); ok {
+		if id, ok := layout.ParseDir(name); ok {
 			seen[name] = id
 		}
 	}
 	d.journal.mu.Unlock()
 	if list, err := d.fs.List(d.path); err == nil {
 		for _, e := range list {
-			if id, ok := parseDir(e.Name()); ok && e.IsDir() {
+			if id, ok := layout.ParseDir(e.Name()); ok && e.IsDir() {
 				seen[e.Name()] = id
 			}
 		}
@@ -582,7 +591,7 @@ func (d *Dir) Found() []ID {
 
 // Has reports whether the partition is open, or has files or an entry in the journal.
 func (d *Dir) Has(id ID) bool {
-	name := id.dir()
+	name := id.Dir()
 	d.mu.Lock()
 	known := d.logs[name] != nil || d.found[name] != nil
 	d.mu.Unlock()
@@ -614,8 +623,8 @@ func (d *Dir) Open(id ID, o Options, onFlush func(flushedEnd int64)) (*Log, erro
 	if err := d.Err(); err != nil {
 		return nil, storageError(err)
 	}
-	name := id.dir()
-	if p, ok := parseDir(name); !ok || p.Topic != id.Topic {
+	name := id.Dir()
+	if p, ok := layout.ParseDir(name); !ok || p.Topic != id.Topic {
 		return nil, fmt.Errorf("open log: %q is not the name of a topic with a partition %d", id.Topic, id.Partition)
 	}
 	opts := d.intern(o)

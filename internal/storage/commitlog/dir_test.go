@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/storage/commitlog/framing"
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -310,9 +312,9 @@ func TestTheJournalSurvivesAKillAndThenAPowerFailure(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := j.f.WriteAt(appendFrame(nil, frameGroup, func(b []byte) []byte {
-			return appendFrame(b, frameUnit, func(b []byte) []byte {
-				return appendUnit(b, &unit{id: ID{Topic: strings.Repeat("t", 200)}, segs: make([]unitSegment, 100)})
+		if _, err := j.f.WriteAt(framing.Append(nil, frameGroup, func(b []byte) []byte {
+			return framing.Append(b, frameUnit, func(b []byte) []byte {
+				return appendUnit(b, &unit{id: ID{Topic: strings.Repeat("t", 200)}, segs: make([]layout.Segment, 100)})
 			})
 		}), j.end); err != nil {
 			t.Fatal(err)

@@ -7,6 +7,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 )
 
 // The names of the files in a partition's directory say which of them make up the log, so that a
@@ -19,6 +21,9 @@ type segmentID struct {
 	gen   uint32
 	until int64 // 0 means everything; only a log cleaner leaves what follows
 }
+
+// idOf returns the id of a segment that the journal or a summary describes.
+func idOf(s layout.Segment) segmentID { return segmentID{base: s.Base, gen: s.Gen, until: s.Until} }
 
 func (id segmentID) name(ext string) string {
 	switch {

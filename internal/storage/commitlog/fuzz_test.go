@@ -6,19 +6,23 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/framing"
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
+	"github.com/klamm/klamm/internal/storage/commitlog/leaderepoch"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/testing/mutate"
 )
 
 func FuzzJournal(f *testing.F) {
 	u := &unit{id: ID{Topic: "t", Partition: 3}, start: 1, hw: 2, point: 9,
-		segs: []unitSegment{{size: 100, greatest: stamp{1, 2}, firstTime: 1, appended: 2}},
-		eps:  epochs{{1, 2}}, prod: []producer{{id: 4, n: 1, txnStart: -1, lastMarker: -1, coordinator: -1}}, ended: []endedTxn{{1, 2}}}
+		segs: []layout.Segment{{Size: 100, MaxTime: 1, MaxTimeOffset: 2, FirstTime: 1, Appended: 2}},
+		eps:  leaderepoch.History{{1, 2}}, prod: []producer.Producer{{ID: 4, N: 1, TxnStart: -1, LastMarker: -1, Coordinator: -1}}, ended: []producer.Ended{{1, 2}}}
 	whole := new(journal).appendHead(nil)
-	whole = appendFrame(whole, frameGroup, func(b []byte) []byte {
-		return appendFrame(b, frameUnit, func(b []byte) []byte { return appendUnit(b, u) })
+	whole = framing.Append(whole, frameGroup, func(b []byte) []byte {
+		return framing.Append(b, frameUnit, func(b []byte) []byte { return appendUnit(b, u) })
 	})
-	whole = appendFrame(whole, frameClean, nil)
+	whole = framing.Append(whole, frameClean, nil)
 	mutate.Add(f, 100, whole)
 	mutate.Add(f, 100, appendUnit(nil, u))
 	mutate.Add(f, 100, []byte{})
@@ -26,7 +30,7 @@ func FuzzJournal(f *testing.F) {
 		l, err := loadJournal(b)
 		if err == nil {
 			for name, r := range l.units {
-				p, n := nextFrame(b[r.pos : r.pos+r.n])
+				p, n := framing.Next(b[r.pos : r.pos+r.n])
 				if _, _, amendment := amendedName(p); n == 0 || p[0] != frameUnit && !amendment {
 					t.Fatalf("the unit of %s is no unit", name)
 				}
@@ -42,8 +46,8 @@ func FuzzJournal(f *testing.F) {
 			}
 		}
 		// The bytes in a frame with a sum that holds.
-		framed := appendFrame(new(journal).appendHead(nil), frameGroup, func(c []byte) []byte {
-			return appendFrame(c, frameUnit, func(c []byte) []byte { return append(c, b...) })
+		framed := framing.Append(new(journal).appendHead(nil), frameGroup, func(c []byte) []byte {
+			return framing.Append(c, frameUnit, func(c []byte) []byte { return append(c, b...) })
 		})
 		if _, err := loadJournal(framed); err != nil {
 			t.Fatal(err)
@@ -98,7 +102,7 @@ func FuzzCommitSlots(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte, framed bool) {
 		if framed {
 			payload := b
-			b = appendFrame(nil, commitVersion, func(frame []byte) []byte { return append(frame, payload...) })
+			b = framing.Append(nil, commitVersion, func(frame []byte) []byte { return append(frame, payload...) })
 		}
 
 		intact := commitSlots{slot: make([]byte, 512)}
@@ -108,7 +112,7 @@ func FuzzCommitSlots(f *testing.F) {
 
 		m := disk.NewMem(1)
 		initDir(t, m, "data")
-		if err := replaceFile(m, "data/"+commitFile, append(torn, intact.slot...)); err != nil {
+		if err := disk.ReplaceFile(m, "data/"+commitFile, append(torn, intact.slot...)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -176,19 +180,19 @@ func FuzzRecovery(f *testing.F) {
 }
 
 func FuzzSummary(f *testing.F) {
-	state := appendSnapshot(nil, snapshot{prod: []producer{{id: 4, n: 1}}, idle: []idleRef{{id: 3, size: 90}}, ended: []endedTxn{{1, 2}}})
-	file := appendSummary(nil, summary{end: 9, eps: epochs{{1, 2}}}, []abortedTxn{{4, 1, 2, 3}}, state)
-	head, _ := nextFrame(file)
+	state := appendSnapshot(nil, snapshot{prod: []producer.Producer{{ID: 4, N: 1}}, idle: []producer.IdleRef{{ID: 3, Size: 90}}, ended: []producer.Ended{{1, 2}}})
+	file := appendSummary(nil, summary{end: 9, eps: leaderepoch.History{{1, 2}}}, []producer.Aborted{{4, 1, 2, 3}}, state)
+	head, _ := framing.Next(file)
 	mutate.Add(f, 100, head[1:])
 	mutate.Add(f, 100, state)
-	mutate.Add(f, 100, appendProducers(nil, []producer{{id: 4, n: 2}}))
+	mutate.Add(f, 100, producer.AppendList(nil, []producer.Producer{{ID: 4, N: 2}}))
 
 	f.Fuzz(func(t *testing.T, b []byte) {
-		framed := appendFrame(nil, summaryVersion, func(c []byte) []byte { return append(c, b...) })
-		if s := parseSummary(framed); s != nil && (s.snapshot.pos < s.aborted.pos || !s.eps.sorted() || s.size < 0) {
+		framed := framing.Append(nil, summaryVersion, func(c []byte) []byte { return append(c, b...) })
+		if s := parseSummary(framed); s != nil && (s.snapshot.pos < s.aborted.pos || !s.eps.Sorted() || s.Size < 0) {
 			t.Fatalf("%+v", s)
 		}
-		if list, n := parseIdleBlock(framed); n > 0 && (n != len(framed) || len(list) > len(b)) {
+		if list, n := producer.ParseIdleBlock(framed); n > 0 && (n != len(framed) || len(list) > len(b)) {
 			t.Fatalf("%d producers in %d of %d bytes", len(list), n, len(framed))
 		}
 		if s := parseSnapshot(b); s != nil && !reflect.DeepEqual(parseSnapshot(appendSnapshot(nil, *s)), s) {
@@ -199,16 +203,16 @@ func FuzzSummary(f *testing.F) {
 
 func FuzzAmendment(f *testing.F) {
 	base := func() *unit {
-		return &unit{id: ID{Topic: "t"}, point: 9, segs: []unitSegment{{size: 100}, {segmentID: segmentID{base: 5}}}}
+		return &unit{id: ID{Topic: "t"}, point: 9, segs: []layout.Segment{{Size: 100}, {Base: 5}}}
 	}
 	u := base()
-	u.segs, u.storedTo, u.idle = u.segs[1:], 5, []idleRef{{id: 3, size: 90}}
-	payload, _ := nextFrame(appendAmendment(nil, u, false))
+	u.segs, u.storedTo, u.idle = u.segs[1:], 5, []producer.IdleRef{{ID: 3, Size: 90}}
+	payload, _ := framing.Next(appendAmendment(nil, u, false))
 	_, amendment, _ := amendedName(payload)
 	mutate.Add(f, 100, amendment)
 
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if u, err := amend(base(), b); err == nil && (len(u.segs) != 2 || u.segs[1].base != 5 || u.storedTo > 5) {
+		if u, err := amend(base(), b); err == nil && (len(u.segs) != 2 || u.segs[1].Base != 5 || u.storedTo > 5) {
 			t.Fatalf("%+v", u)
 		}
 	})

@@ -115,7 +115,7 @@ func appendIndexEntries(list []indexEntry, b []byte, size int64) ([]indexEntry, 
 // and an older release appends to it without knowing the file. So a block counts only if its last batch is where it was, with
 // the same offset, leader epoch and CRC. That vouches for the earlier blocks too, because a log only ever loses its end.
 func (p partitionDir) readIndex(id segmentID, segment disk.File, size int64) ([]indexEntry, indexFile, error) {
-	b, err := p.readCache(id.indexName(), 0, maxIndexFile)
+	b, err := p.layout().ReadCache(id.indexName(), 0, maxIndexFile)
 	if err != nil {
 		return nil, indexFile{}, err
 	}

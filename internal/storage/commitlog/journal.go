@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"maps"
@@ -15,13 +14,16 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/framing"
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
+	"github.com/klamm/klamm/internal/storage/commitlog/leaderepoch"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // The journal consists of frames. docs/reference/format/journal.md has the format.
 const (
 	journalFile  = "klamm.journal"
-	frameHead    = 8
 	journalLevel = 1 // format of the journal
 
 	// maxGroup limits the bytes of the units in a group, unless it has only one.
@@ -80,19 +82,19 @@ type unit struct {
 	void  bool  // Klamm 0.2 was emptying the log, and no file counts
 	gen   uint32
 	last  int64 // position of the last batch, in the last segment
-	segs  []unitSegment
-	eps   epochs
-	prod  []producer
-	ended []endedTxn
+	segs  []layout.Segment
+	eps   leaderepoch.History
+	prod  []producer.Producer
+	ended []producer.Ended
 	bad   []unitDamage
 
-	aborted []abortedTxn
+	aborted []producer.Aborted
 
 	cleaned, cleanedAt int64 // see Log
 	purged             int64 // see purges.end
 
 	// Only an amendment stores these; see amendment.go.
-	idle              []idleRef
+	idle              []producer.IdleRef
 	storedTo, longest int64 // see txnIndex
 
 	// amends means that the unit has only the last segment, and the producers and aborted transactions from basePoint on.
@@ -114,26 +116,6 @@ type unitDamage struct {
 	tail                 bool
 }
 
-// unitSegment is a segment up to the recovery point. The last one may have grown.
-type unitSegment struct {
-	segmentID
-	size                int64
-	greatest            stamp
-	firstTime, appended int64
-}
-
-// appendFrame appends a frame whose payload is kind and what fill appends.
-func appendFrame(b []byte, kind byte, fill func([]byte) []byte) []byte {
-	at := len(b)
-	b = append(b, 0, 0, 0, 0, 0, 0, 0, 0, kind)
-	if fill != nil {
-		b = fill(b)
-	}
-	binary.BigEndian.PutUint32(b[at:], uint32(len(b)-at-frameHead))
-	binary.BigEndian.PutUint32(b[at+4:], crc32.Checksum(b[at+frameHead:], castagnoli))
-	return b
-}
-
 // appendGroup appends a group of frames, unless there are none.
 func appendGroup(b, frames []byte) ([]byte, error) {
 	switch {
@@ -143,40 +125,24 @@ func appendGroup(b, frames []byte) ([]byte, error) {
 		return nil, fmt.Errorf("the state of a partition has %d bytes, and the limit is 4 GiB; "+
 			"lower producer.id.expiration.ms", len(frames))
 	}
-	return appendFrame(b, frameGroup, func(b []byte) []byte { return append(b, frames...) }), nil
+	return framing.Append(b, frameGroup, func(b []byte) []byte { return append(b, frames...) }), nil
 }
 
 // fitsGroup reports whether a unit of n bytes may join a group that has so many already.
 func fitsGroup(has int, n int64) bool { return has == 0 || int64(has)+n <= maxGroup }
 
-// nextFrame returns the payload and the size of the first frame of b, or 0 if it is not complete.
-func nextFrame(b []byte) (payload []byte, size int) {
-	if len(b) < frameHead+1 {
-		return nil, 0
-	}
-	n := int64(binary.BigEndian.Uint32(b))
-	if n < 1 || n > int64(len(b)-frameHead) {
-		return nil, 0
-	}
-	p := b[frameHead : frameHead+n]
-	if crc32.Checksum(p, castagnoli) != binary.BigEndian.Uint32(b[4:]) {
-		return nil, 0
-	}
-	return p, frameHead + int(n)
-}
-
 // appendHead appends the first frames of a journal. They fill a sector, so that no later write can destroy them:
 // without them, the next start would not know that the power has failed, and would mistake unfinished writes for
 // damage.
 func (j *journal) appendHead(b []byte) []byte {
-	const unpadded = frameHead + 2 + frameHead + 1
+	const unpadded = framing.HeadSize + 2 + framing.HeadSize + 1
 	padding := make([]byte, max(0, j.sector-unpadded-len(j.boot)))
-	b = appendFrame(b, frameBegin, func(b []byte) []byte { return append(append(b, journalLevel), padding...) })
+	b = framing.Append(b, frameBegin, func(b []byte) []byte { return append(append(b, journalLevel), padding...) })
 	return j.appendOpen(b)
 }
 
 func (j *journal) appendOpen(b []byte) []byte {
-	return appendFrame(b, frameOpen, func(b []byte) []byte { return append(b, j.boot...) })
+	return framing.Append(b, frameOpen, func(b []byte) []byte { return append(b, j.boot...) })
 }
 
 // openJournal opens the directory's journal, or creates one. clean reports that the last stop was
@@ -197,10 +163,10 @@ func openJournal(f disk.FS, dir string) (j *journal, clean bool, err error) {
 			j.lost = fmt.Errorf("%s is damaged", j.name)
 		}
 		// Without logs there is nothing to recover, so recovered need not write the journal a second time.
-		if holdsOnlyFiles(f, dir) {
+		if disk.HoldsOnlyFiles(f, dir) {
 			j.boot = f.CacheID(dir)
 		}
-		if err := replaceFile(f, j.name, j.appendHead(nil)); err != nil {
+		if err := disk.ReplaceFile(f, j.name, j.appendHead(nil)); err != nil {
 			return nil, false, err
 		}
 		if j.f, err = f.Open(j.name); err == nil {
@@ -224,12 +190,6 @@ func openJournal(f disk.FS, dir string) (j *journal, clean bool, err error) {
 		err = j.append(j.appendOpen(nil))
 	}
 	return j, l.clean, err
-}
-
-// holdsOnlyFiles reports whether dir is known to have no directories, and thus no logs.
-func holdsOnlyFiles(f disk.FS, dir string) bool {
-	list, err := f.List(dir)
-	return err == nil && !slices.ContainsFunc(list, fs.DirEntry.IsDir)
 }
 
 // rebooted reports whether the machine went down after the logs were written, or their file system may have been
@@ -260,7 +220,7 @@ func (j *journal) note(frames []byte, units map[string]unitRef) error {
 		return err
 	}
 
-	at := j.end + frameHead + 1
+	at := j.end + framing.HeadSize + 1
 	if err := j.append(group); err != nil {
 		return err
 	}
@@ -278,15 +238,15 @@ func (j *journal) note(frames []byte, units map[string]unitRef) error {
 // goneFrames returns the frames of the next group, which says that a partition's directory was deleted. It ends with
 // its sector, so that no torn write can destroy it: the last unit would count again, and its segments as lost. mu is held.
 func (j *journal) goneFrames(name string) []byte {
-	const head = frameHead + 1 // with the kind
-	frames := appendFrame(nil, frameGone, func(b []byte) []byte { return append(b, name...) })
+	const head = framing.HeadSize + 1 // with the kind
+	frames := framing.Append(nil, frameGone, func(b []byte) []byte { return append(b, name...) })
 
 	sector := int64(j.sector)
 	unpadded := j.end + head + int64(len(frames)) + head
 	padding := make([]byte, (sector-unpadded%sector)%sector)
 
 	// Every release reads this as the deletion of a directory that it does not have.
-	return appendFrame(frames, frameGone, func(b []byte) []byte { return append(b, padding...) })
+	return framing.Append(frames, frameGone, func(b []byte) []byte { return append(b, padding...) })
 }
 
 // append writes and syncs a frame. If the write fails, nothing of it is left.
@@ -338,7 +298,7 @@ func (j *journal) replace(frames []byte, units map[string]unitRef) error {
 func (j *journal) rewrite(from io.ReaderAt, units map[string]unitRef) error {
 	head := j.appendHead(nil)
 	written := loaded{end: int64(len(head)), units: make(map[string]unitRef, len(units))}
-	err := putFile(j.fs, j.name, head, func(to disk.File) error {
+	err := disk.PutFile(j.fs, j.name, head, func(to disk.File) error {
 		if err := written.copyUnits(to, from, units); err != nil || j.volatile {
 			return err
 		}
@@ -380,7 +340,7 @@ func (l *loaded) copyUnits(to io.WriterAt, from io.ReaderAt, units map[string]un
 			if n, err := from.ReadAt(frames[at:], r.pos); int64(n) < r.n {
 				return fmt.Errorf("read the unit of %s: %w", names[0], err)
 			}
-			l.units[names[0]] = unitRef{l.end + frameHead + 1 + int64(at), r.n}
+			l.units[names[0]] = unitRef{l.end + framing.HeadSize + 1 + int64(at), r.n}
 		}
 
 		if group, err = appendGroup(group[:0], frames); err != nil {
@@ -416,7 +376,7 @@ func (j *journal) unit(name string) (*unit, error) {
 		if n, err := j.f.ReadAt(b[at:], r.pos); int64(n) < r.n {
 			return nil, fmt.Errorf("read %s: %w", j.name, err)
 		}
-		if _, n := nextFrame(b[at:]); n == 0 {
+		if _, n := framing.Next(b[at:]); n == 0 {
 			return nil, fmt.Errorf("%s is damaged at byte %d; restart the broker, which then reads the logs instead", j.name, r.pos)
 		}
 	}
@@ -435,18 +395,15 @@ func (j *journal) markClean() error {
 
 	for name := range j.units {
 		if _, amended := j.units[amendmentKey(name)]; amended {
-			clean := appendFrame(nil, frameGone, func(b []byte) []byte { return append(b, cleanPrefix[1:]...) })
+			clean := framing.Append(nil, frameGone, func(b []byte) []byte { return append(b, cleanPrefix[1:]...) })
 			return j.note(clean, nil)
 		}
 	}
-	return j.append(appendFrame(nil, frameClean, nil))
+	return j.append(framing.Append(nil, frameClean, nil))
 }
 
 func appendUnit(b []byte, u *unit) []byte {
-	b = binary.AppendUvarint(b, uint64(len(u.id.Topic)))
-	b = append(b, u.id.Topic...)
-	b = binary.AppendUvarint(b, uint64(u.id.Partition))
-	b = append(b, u.id.TopicID[:]...)
+	b = layout.AppendID(b, u.id)
 	b = binary.AppendUvarint(b, uint64(u.start))
 	b = binary.AppendUvarint(b, uint64(u.hw))
 	b = binary.AppendUvarint(b, uint64(u.point))
@@ -457,19 +414,19 @@ func appendUnit(b []byte, u *unit) []byte {
 	}
 	b = binary.AppendUvarint(b, uint64(len(u.segs)))
 	for _, s := range u.segs {
-		b = binary.AppendUvarint(b, uint64(s.base))
-		b = binary.AppendUvarint(b, uint64(s.size))
-		for _, v := range [...]int64{s.greatest.time, s.greatest.offset, s.firstTime, s.appended} {
+		b = binary.AppendUvarint(b, uint64(s.Base))
+		b = binary.AppendUvarint(b, uint64(s.Size))
+		for _, v := range [...]int64{s.MaxTime, s.MaxTimeOffset, s.FirstTime, s.Appended} {
 			b = binary.AppendVarint(b, v)
 		}
 	}
-	b = appendEpochs(b, u.eps)
-	b = appendProducers(b, u.prod)
-	b = appendEnded(b, u.ended)
+	b = leaderepoch.Append(b, u.eps)
+	b = producer.AppendList(b, u.prod)
+	b = producer.AppendEnded(b, u.ended)
 	b = binary.AppendUvarint(b, uint64(u.gen))
 	for _, s := range u.segs {
-		b = binary.AppendUvarint(b, uint64(s.gen))
-		b = binary.AppendUvarint(b, uint64(s.until))
+		b = binary.AppendUvarint(b, uint64(s.Gen))
+		b = binary.AppendUvarint(b, uint64(s.Until))
 	}
 	b = binary.AppendUvarint(b, uint64(len(u.bad)))
 	for _, d := range u.bad {
@@ -487,7 +444,7 @@ func appendUnit(b []byte, u *unit) []byte {
 	if len(u.aborted) == 0 && u.cleanedAt == 0 {
 		return b
 	}
-	b = appendAborted(b, u.aborted)
+	b = producer.AppendAborted(b, u.aborted)
 	if u.cleanedAt == 0 {
 		return b
 	}
@@ -495,229 +452,61 @@ func appendUnit(b []byte, u *unit) []byte {
 	return binary.AppendUvarint(b, uint64(u.cleanedAt))
 }
 
-func appendEpochs(b []byte, list epochs) []byte {
-	b = binary.AppendUvarint(b, uint64(len(list)))
-	for _, e := range list {
-		b = binary.AppendUvarint(b, uint64(e.epoch))
-		b = binary.AppendUvarint(b, uint64(e.start))
-	}
-	return b
-}
-
-func appendEnded(b []byte, list []endedTxn) []byte {
-	b = binary.AppendUvarint(b, uint64(len(list)))
-	for _, t := range list {
-		b = binary.AppendUvarint(b, uint64(t.start))
-		b = binary.AppendUvarint(b, uint64(t.marker))
-	}
-	return b
-}
-
-func appendAborted(b []byte, list []abortedTxn) []byte {
-	b = binary.AppendUvarint(b, uint64(len(list)))
-	for _, t := range list {
-		for _, v := range [...]int64{t.producer, t.start, t.marker, t.stable} {
-			b = binary.AppendUvarint(b, uint64(v))
-		}
-	}
-	return b
-}
-
-func appendProducers(b []byte, list []producer) []byte {
-	b = binary.AppendUvarint(b, uint64(len(list)))
-	for i := range list {
-		p := &list[i]
-		for _, v := range [...]int64{p.id, int64(p.epoch), p.first, p.lastTime, p.appended, p.txnStart, p.lastMarker,
-			int64(p.coordinator)} {
-			b = binary.AppendVarint(b, v)
-		}
-		b = append(b, p.n)
-		for _, s := range p.batches[:p.n] {
-			b = binary.AppendUvarint(b, uint64(s.offset))
-			b = binary.AppendUvarint(b, uint64(s.delta))
-			b = binary.AppendUvarint(b, uint64(s.seq))
-		}
-	}
-	return b
-}
-
-// unitReader reads what appendUnit has written. bad is set if the bytes end too early.
-type unitReader struct {
-	b   []byte
-	bad bool
-}
-
-// uint31 reads a number that fits into an int32.
-func (r *unitReader) uint31() int32 {
-	v := r.uint()
-	if v > math.MaxInt32 {
-		r.bad, r.b = true, nil
-		return 0
-	}
-	return int32(v)
-}
-
-// within reads a signed number between lo and hi.
-func (r *unitReader) within(lo, hi int64) int64 {
-	v := r.int()
-	if v < lo || v > hi {
-		r.bad, r.b = true, nil
-		return 0
-	}
-	return v
-}
-
-func (r *unitReader) uint() int64 {
-	v, n := binary.Uvarint(r.b)
-	if n <= 0 || int64(v) < 0 {
-		r.bad, r.b = true, nil
-		return 0
-	}
-	r.b = r.b[n:]
-	return int64(v)
-}
-
-func (r *unitReader) int() int64 {
-	v, n := binary.Varint(r.b)
-	if n <= 0 {
-		r.bad, r.b = true, nil
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-func (r *unitReader) bytes(n int64) []byte {
-	if n > int64(len(r.b)) {
-		r.bad, r.b = true, nil
-		return nil
-	}
-	v := r.b[:n]
-	r.b = r.b[n:]
-	return v
-}
-
-// count reads the number of elements that follow, each of at least size bytes.
-func (r *unitReader) count(size int64) int64 {
-	n := r.uint()
-	if n > int64(len(r.b))/size {
-		r.bad, r.b = true, nil
-		return 0
-	}
-	return n
-}
-
-// epochs reads what appendEpochs has written.
-func (r *unitReader) epochs() (list epochs) {
-	for range r.count(2) {
-		list = append(list, epochStart{r.uint31(), r.uint()})
-	}
-	return list
-}
-
-// ended reads what appendEnded has written.
-func (r *unitReader) ended() (list []endedTxn) {
-	for range r.count(2) {
-		list = append(list, endedTxn{r.uint(), r.uint()})
-	}
-	return list
-}
-
-// aborted reads what appendAborted has written.
-func (r *unitReader) aborted() (list []abortedTxn) {
-	n := r.count(4)
-	list = slices.Grow(list, int(n))
-	for range n {
-		list = append(list, abortedTxn{r.uint(), r.uint(), r.uint(), r.uint()})
-	}
-	return list
-}
-
-// producers reads what appendProducers has written.
-func (r *unitReader) producers() (list []producer) {
-	count := r.count(9)
-	list = slices.Grow(list, int(count))
-	for range count {
-		p := producer{
-			id:          r.int(),
-			epoch:       int16(r.within(math.MinInt16, math.MaxInt16)),
-			first:       r.int(),
-			lastTime:    r.int(),
-			appended:    r.int(),
-			txnStart:    r.int(),
-			lastMarker:  r.int(),
-			coordinator: int32(r.within(math.MinInt32, math.MaxInt32)),
-		}
-		n := r.bytes(1)
-		if r.bad || n[0] > rememberedBatches {
-			r.bad, r.b = true, nil
-			return nil
-		}
-		p.n = n[0]
-		for i := range p.batches[:p.n] {
-			p.batches[i] = sent{offset: r.uint(), delta: r.uint31(), seq: r.uint31()}
-		}
-		list = append(list, p)
-	}
-	return list
-}
-
-func parseUnitID(b []byte) (ID, []byte, bool) {
-	r := unitReader{b: b}
-	id := ID{Topic: string(r.bytes(r.uint())), Partition: r.uint31()}
-	copy(id.TopicID[:], r.bytes(16))
-	return id, r.b, !r.bad && id.Topic != "" && id.Partition >= 0
-}
-
 var errUnit = errors.New("the journal's entry is malformed")
 
 func parseUnit(b []byte) (*unit, error) {
 	u := &unit{}
 	var ok bool
-	if u.id, b, ok = parseUnitID(b); !ok {
+	if u.id, b, ok = layout.ParseID(b); !ok {
 		return nil, errUnit
 	}
-	r := unitReader{b: b}
-	u.start, u.hw, u.point = r.uint(), r.uint(), r.uint()
-	purged := r.uint()
+	r := framing.NewReader(b)
+	u.start, u.hw, u.point = r.Uint(), r.Uint(), r.Uint()
+	purged := r.Uint()
 	u.void = purged == 1
-	for range r.count(6) {
-		u.segs = append(u.segs, unitSegment{segmentID: segmentID{base: r.uint()}, size: r.uint(),
-			greatest: stamp{r.int(), r.int()}, firstTime: r.int(), appended: r.int()})
+	for range r.Count(6) {
+		u.segs = append(u.segs, layout.Segment{
+			Base:          r.Uint(),
+			Size:          r.Uint(),
+			MaxTime:       r.Int(),
+			MaxTimeOffset: r.Int(),
+			FirstTime:     r.Int(),
+			Appended:      r.Int(),
+		})
 	}
-	u.eps = r.epochs()
-	u.prod = r.producers()
-	u.ended = r.ended()
-	if len(r.b) > 0 { // format 1 ends here
-		u.gen = uint32(r.uint31())
+	u.eps = leaderepoch.Read(r)
+	u.prod = producer.ReadList(r)
+	u.ended = producer.ReadEnded(r)
+	if len(r.Rest()) > 0 { // format 1 ends here
+		u.gen = uint32(r.Uint31())
 		for i := range u.segs {
-			u.segs[i].gen, u.segs[i].until = uint32(r.uint31()), r.uint()
+			u.segs[i].Gen, u.segs[i].Until = uint32(r.Uint31()), r.Uint()
 		}
-		for range r.count(6) {
-			u.bad = append(u.bad, unitDamage{string(r.bytes(r.uint())), r.uint(), r.uint(), r.uint(), r.uint(), r.uint() == 1})
+		for range r.Count(6) {
+			u.bad = append(u.bad, unitDamage{string(r.Bytes(r.Uint())), r.Uint(), r.Uint(), r.Uint(), r.Uint(), r.Uint() == 1})
 		}
 	}
-	if len(r.b) > 0 {
-		u.last = r.uint()
+	if len(r.Rest()) > 0 {
+		u.last = r.Uint()
 	}
-	if len(r.b) > 0 {
-		u.aborted = r.aborted()
+	if len(r.Rest()) > 0 {
+		u.aborted = producer.ReadAborted(r)
 	}
-	if len(r.b) > 0 {
-		u.cleaned, u.cleanedAt = r.uint(), r.uint()
+	if len(r.Rest()) > 0 {
+		u.cleaned, u.cleanedAt = r.Uint(), r.Uint()
 	}
 	if u.purged = purged - purgedBias; purged < purgedBias {
 		u.purged = u.cleaned
 	}
-	if r.bad || len(r.b) != 0 || u.start > u.point {
+	if r.Bad() || len(r.Rest()) != 0 || u.start > u.point {
 		return nil, errUnit
 	}
 	for i, s := range u.segs {
-		if i > 0 && s.base <= u.segs[i-1].base || s.base > u.point || s.size > maxSegmentBytes {
+		if i > 0 && s.Base <= u.segs[i-1].Base || s.Base > u.point || s.Size > maxSegmentBytes {
 			return nil, errUnit
 		}
 	}
-	if !u.eps.sorted() {
+	if !u.eps.Sorted() {
 		return nil, errUnit
 	}
 	return u, nil

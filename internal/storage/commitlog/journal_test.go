@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/framing"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -14,10 +15,10 @@ func loadJournal(b []byte) (loaded, error) { return readJournal(bytes.NewReader(
 // journalEndingAt returns a journal of a size, whose last frame is a group.
 func journalEndingAt(j *journal, size int) []byte {
 	head := j.appendHead(nil)
-	name := bytes.Repeat([]byte{'x'}, size-len(head)-2*(frameHead+1))
+	name := bytes.Repeat([]byte{'x'}, size-len(head)-2*(framing.HeadSize+1))
 
-	return appendFrame(head, frameGroup, func(b []byte) []byte {
-		return appendFrame(b, frameGone, func(b []byte) []byte { return append(b, name...) })
+	return framing.Append(head, frameGroup, func(b []byte) []byte {
+		return framing.Append(b, frameGone, func(b []byte) []byte { return append(b, name...) })
 	})
 }
 
@@ -45,7 +46,7 @@ func TestATornSectorIsNoDamageWhereverTheJournalsLastFrameBegins(t *testing.T) {
 
 // paddedUnit returns the frame of a unit that has a size. Only its id can be parsed.
 func paddedUnit(id ID, size int) []byte {
-	return appendFrame(make([]byte, 0, size), frameUnit, func(b []byte) []byte { return appendUnit(b, &unit{id: id})[:size] })
+	return framing.Append(make([]byte, 0, size), frameUnit, func(b []byte) []byte { return appendUnit(b, &unit{id: id})[:size] })
 }
 
 func TestARewrittenJournalSplitsItsUnitsIntoGroups(t *testing.T) {
@@ -63,7 +64,7 @@ func TestARewrittenJournalSplitsItsUnitsIntoGroups(t *testing.T) {
 		if err != nil || !l.whole || l.end != j.end || l.live != j.live || !maps.Equal(l.units, j.units) {
 			t.Fatalf("read %+v, %v; wrote %v", l, err, j.units)
 		}
-		if groups := (int(l.end) - len(j.appendHead(nil)) - size) / (frameHead + 1); groups != want {
+		if groups := (int(l.end) - len(j.appendHead(nil)) - size) / (framing.HeadSize + 1); groups != want {
 			t.Errorf("%d bytes of units are in %d groups, want %d", size, groups, want)
 		}
 	}
@@ -101,7 +102,7 @@ func TestTheLargeJournalsOfEarlierReleasesAreRead(t *testing.T) {
 
 func TestAJournalIsCompactedBeforeEarlierReleasesWouldRefuseIt(t *testing.T) {
 	for _, live := range []int64{1 << 30, 2 << 30, 3 << 30} {
-		if j := (&journal{live: live, end: oldMaxJournal - oldMaxFrame - frameHead}); !j.bloated() {
+		if j := (&journal{live: live, end: oldMaxJournal - oldMaxFrame - framing.HeadSize}); !j.bloated() {
 			t.Errorf("with %d bytes of units, the next group may exceed the limit", live)
 		}
 	}

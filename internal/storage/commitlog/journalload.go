@@ -7,6 +7,8 @@ import (
 	"io"
 	"slices"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/framing"
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -58,7 +60,7 @@ func readJournal(file io.ReaderAt, size int64) (loaded, error) {
 			l.boot = string(p[1:])
 		}
 		l.clean = p[0] == frameClean
-		if p[0] == frameGroup && !l.group(p[1:], l.end+frameHead+1) {
+		if p[0] == frameGroup && !l.group(p[1:], l.end+framing.HeadSize+1) {
 			return damaged, nil
 		}
 
@@ -89,14 +91,14 @@ func readJournal(file io.ReaderAt, size int64) (loaded, error) {
 func hasFrameAfter(b []byte, pos int) bool {
 	// The search gives up after so many bytes.
 	budget := int64(64 << 20)
-	for at := pos + 1; at+frameHead < len(b) && budget > 0; at++ {
-		if k := b[at+frameHead]; k < frameBegin || k > frameGroup {
+	for at := pos + 1; at+framing.HeadSize < len(b) && budget > 0; at++ {
+		if k := b[at+framing.HeadSize]; k < frameBegin || k > frameGroup {
 			continue
 		}
-		if _, n := nextFrame(b[at:]); n > 0 && !inZeroedSector(b, at) {
+		if _, n := framing.Next(b[at:]); n > 0 && !inZeroedSector(b, at) {
 			return true
 		}
-		if n := int64(binary.BigEndian.Uint32(b[at:])); n <= int64(len(b)-at-frameHead) {
+		if n := int64(binary.BigEndian.Uint32(b[at:])); n <= int64(len(b)-at-framing.HeadSize) {
 			budget -= n
 		}
 	}
@@ -115,7 +117,7 @@ func inZeroedSector(b []byte, pos int) bool {
 // is malformed.
 func (l *loaded) group(b []byte, pos int64) bool {
 	for len(b) > 0 {
-		p, n := nextFrame(b)
+		p, n := framing.Next(b)
 		if n == 0 {
 			return false
 		}
@@ -123,12 +125,12 @@ func (l *loaded) group(b []byte, pos int64) bool {
 		amended, _, isAmendment := amendedName(p)
 		switch {
 		case p[0] == frameUnit:
-			id, _, ok := parseUnitID(p[1:])
+			id, _, ok := layout.ParseID(p[1:])
 			if !ok {
 				return false
 			}
-			l.place(id.dir(), unitRef{pos, int64(n)})
-			l.place(amendmentKey(id.dir()), unitRef{})
+			l.place(id.Dir(), unitRef{pos, int64(n)})
+			l.place(amendmentKey(id.Dir()), unitRef{})
 		case isAmendment:
 			if _, ok := l.units[amended]; ok {
 				l.place(amendmentKey(amended), unitRef{pos, int64(n)})
@@ -164,17 +166,17 @@ type frameReader struct {
 	err  error
 }
 
-// next is nextFrame for the file. The payload is valid until the next call. If the size is 0, err may say why.
+// next is framing.Next for the file. The payload is valid until the next call. If the size is 0, err may say why.
 func (r *frameReader) next() (payload []byte, size int) {
-	if r.left <= frameHead {
+	if r.left <= framing.HeadSize {
 		return nil, 0
 	}
 
 	var head []byte
-	if head, r.err = r.r.Peek(frameHead); r.err != nil {
+	if head, r.err = r.r.Peek(framing.HeadSize); r.err != nil {
 		return nil, 0
 	}
-	n := frameHead + int64(binary.BigEndian.Uint32(head))
+	n := framing.HeadSize + int64(binary.BigEndian.Uint32(head))
 	if n > r.left {
 		return nil, 0
 	}
@@ -186,5 +188,5 @@ func (r *frameReader) next() (payload []byte, size int) {
 		return nil, 0
 	}
 	r.left -= n
-	return nextFrame(r.buf[:n])
+	return framing.Next(r.buf[:n])
 }

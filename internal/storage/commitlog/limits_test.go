@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 )
 
 // claim returns a batch whose header counts more records than it has.
@@ -87,7 +88,7 @@ func TestARetryIsADuplicateAcrossTheWrapAndAfterBillionsOfOtherRecords(t *testin
 	}
 
 	send(0, claim(t, idempotent(9, 0, math.MaxInt32-1), 3))
-	for sequence := range int32(2 * rememberedBatches) {
+	for sequence := range int32(2 * producer.RememberedBatches) {
 		send(1, claim(t, plain(), math.MaxInt32))
 		send(1, claim(t, idempotent(9, 0, 1+sequence), 1))
 	}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -32,7 +33,7 @@ type Log struct {
 
 	mu          sync.Mutex // orders appends, and guards what follows
 	writer      segmentWriter
-	prod        producers
+	prod        producer.Table
 	sealed      bool     // the directory is stopping; appends are refused
 	sinceUnit   int64    // bytes since the journal's last unit of this log
 	sinceRecent int64    // the same for klamm.recent
@@ -159,7 +160,7 @@ func (l *Log) EpochAt(offset int64) int32 { return l.store.epochAt(offset) }
 func (l *Log) LastEpoch() int32 {
 	l.store.st.Lock()
 	defer l.store.st.Unlock()
-	return l.store.eps.last()
+	return l.store.eps.Last()
 }
 
 // EndOffsetFor returns the greatest epoch in the log that is at most epoch, and the offset
@@ -168,7 +169,7 @@ func (l *Log) LastEpoch() int32 {
 func (l *Log) EndOffsetFor(epoch int32) (foundEpoch int32, end int64) {
 	l.store.st.Lock()
 	defer l.store.st.Unlock()
-	return l.store.eps.endOf(epoch, l.store.end)
+	return l.store.eps.EndOf(epoch, l.store.end)
 }
 
 // StartEpoch records that epoch starts at the log's end. A new leader calls it before its
@@ -180,7 +181,7 @@ func (l *Log) StartEpoch(epoch int32) error {
 		return err
 	}
 	l.store.st.Lock()
-	l.store.eps = l.store.eps.note(epoch, l.store.end)
+	l.store.eps = l.store.eps.Note(epoch, l.store.end)
 	l.store.stale = true
 	l.store.st.Unlock()
 	return nil
@@ -191,7 +192,7 @@ func (l *Log) Producers() ([]ProducerState, error) {
 	all, err := l.allProducers()
 	states := make([]ProducerState, len(all))
 	for i := range all {
-		states[i] = all[i].state()
+		states[i] = all[i].State()
 	}
 	return states, err
 }
@@ -199,10 +200,7 @@ func (l *Log) Producers() ([]ProducerState, error) {
 // OpenProducers is Producers for those with an open transaction. They are never idle, so it reads nothing from the disk.
 func (l *Log) OpenProducers() []ProducerState {
 	l.mu.Lock()
-	var states []ProducerState
-	for _, t := range l.prod.open {
-		states = append(states, t.p.state())
-	}
+	states := l.prod.OpenStates()
 	l.mu.Unlock()
 
 	slices.SortFunc(states, func(a, b ProducerState) int { return cmp.Compare(a.ID, b.ID) })
@@ -354,7 +352,7 @@ func (l *Log) seal() {
 	if !failed {
 		l.writer.releaseSpace()
 	}
-	if !failed && active != nil && l.prod.evictMost(l.dir()) { // so that the next start does not load them
+	if !failed && active != nil && l.prod.EvictMost(l.dir().idleFiles()) { // so that the next start does not load them
 		l.producersChanged()
 	}
 	l.mu.Unlock()

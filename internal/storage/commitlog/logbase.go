@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -116,7 +115,7 @@ func (lb *logBase) readError(err error) error {
 
 func (lb *logBase) logger() *slog.Logger { return lb.dir().logger() }
 
-func (lb *logBase) name() string { return lb.id.dir() }
+func (lb *logBase) name() string { return lb.id.Dir() }
 
 func (lb *logBase) dir() partitionDir { return partitionDir{lb.d, &lb.id} }
 
@@ -131,5 +130,3 @@ func storageError(err error) error {
 	}
 	return fmt.Errorf("%w: %w", code.KafkaStorageError, err)
 }
-
-func (id ID) dir() string { return id.Topic + "-" + strconv.Itoa(int(id.Partition)) }

@@ -1,6 +1,11 @@
 package commitlog
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/klamm/klamm/internal/storage/commitlog/leaderepoch"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
+)
 
 // segmentState is what the segments of a log contain, as readers see it. Its methods take no lock and do no I/O.
 type segmentState struct {
@@ -10,7 +15,7 @@ type segmentState struct {
 
 	segs   segmentList // changed only with the log's mu held too, so either lock is enough to read it
 	gen    uint32      // of new segments; each truncation increases it
-	eps    epochs
+	eps    leaderepoch.History
 	damage []*Damage // by offset; replaced, never changed
 
 	made    bool // the directory exists
@@ -27,19 +32,19 @@ type logState struct {
 }
 
 // restore sets the state and prod to what a unit of the journal says, without opening a file.
-func (ls *logState) restore(u *unit, prod *producers, dir partitionDir) {
+func (ls *logState) restore(u *unit, prod *producer.Table, dir partitionDir) {
 	ls.start, ls.flushed, ls.end = u.start, u.point, u.point
 	ls.hw = min(max(u.hw, u.start), u.point)
 	ls.eps = u.eps
 	ls.gen = u.gen
 	for _, us := range u.segs {
-		s := us.segment()
+		s := restoredSegment(us)
 		s.last = u.last // of the last one
 		ls.segs = append(ls.segs, s)
 	}
 	ls.made, ls.durable = len(u.segs) > 0, len(u.segs) > 0
-	prod.restore(u.prod, u.idle)
-	ls.txns = txnIndex{firstOpen: prod.firstOpen(), ended: u.ended, aborted: u.aborted, storedTo: u.storedTo, longest: u.longest}
+	prod.Restore(u.prod, u.idle)
+	ls.txns = txnIndex{firstOpen: prod.FirstOpen(), ended: u.ended, aborted: u.aborted, storedTo: u.storedTo, longest: u.longest}
 	ls.cleaned.to, ls.cleaned.at, ls.cleaned.purges.end = u.cleaned, u.cleanedAt, u.purged
 	var bad []*Damage
 	for _, b := range u.bad {

@@ -117,9 +117,9 @@ func (d *Dir) moveAside(l *Log, why string) error {
 	}
 	if u != nil { // it can be done without
 		b, _ := d.appendEntry(nil, u)
-		_ = putFile(d.fs, l.path(unitFile), b, func(disk.File) error { return nil })
+		_ = disk.PutFile(d.fs, l.path(unitFile), b, func(disk.File) error { return nil })
 	}
-	aside := path.Join(d.path, l.id.asideName(tag, suffix))
+	aside := path.Join(d.path, asideName(l.id, tag, suffix))
 	if err := d.fs.Rename(path.Join(d.path, name), aside); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
@@ -169,22 +169,10 @@ func (d *Dir) takeOut(now time.Time) {
 	d.trash = kept
 	d.mu.Unlock()
 	for _, t := range due {
-		if err := d.removeAll(t.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := disk.RemoveAll(d.fs, t.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			d.opt.Logger.Warn("a deleted file could not be removed", "event", "file_not_removed", "path", t.path, "err", err)
 		}
 	}
-}
-
-// removeAll removes a file, or a directory and the files in it.
-func (d *Dir) removeAll(name string) error {
-	if list, err := d.fs.List(name); err == nil {
-		for _, e := range list {
-			if err := d.fs.Remove(path.Join(name, e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return err
-			}
-		}
-	}
-	return d.fs.Remove(name)
 }
 
 // setFull refuses appends until there is space.

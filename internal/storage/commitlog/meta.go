@@ -5,13 +5,12 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"math"
 	"path"
 	"strconv"
 	"strings"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -108,7 +107,7 @@ func writeMeta(f disk.FS, dir string, m Meta) error {
 	if len(text) > maxMeta {
 		return fmt.Errorf("format %s: the cluster id has %d bytes; use a shorter one", dir, len(m.ClusterID))
 	}
-	return replaceFile(f, path.Join(dir, metaFile), text)
+	return disk.ReplaceFile(f, path.Join(dir, metaFile), text)
 }
 
 // text returns the content of meta.properties.
@@ -126,41 +125,11 @@ func (m Meta) text() []byte {
 	return m.wal.append(b)
 }
 
-// replaceFile writes a file beside its name, makes it durable, and renames it.
-func replaceFile(f disk.FS, name string, b []byte) error {
-	if err := putFile(f, name, b, disk.File.Sync); err != nil {
-		return err
-	}
-	return f.SyncDir(path.Dir(name))
-}
-
-// putFile writes a file beside its name, calls written, and renames it.
-func putFile(f disk.FS, name string, b []byte, written func(disk.File) error) error {
-	tmp := name + ".tmp"
-	if err := f.Remove(tmp); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	w, err := f.Create(tmp)
-	if err != nil {
-		return err
-	}
-	if _, err = w.WriteAt(b, 0); err == nil {
-		err = written(w)
-	}
-	if cerr := w.Close(); err == nil {
-		err = cerr
-	}
-	if err == nil {
-		err = f.Rename(tmp, name)
-	}
-	return err
-}
-
 // ReadMeta reads a log directory's meta.properties. The error is fs.ErrNotExist for
 // a directory that is absent or empty, and ErrForeign for one that is not ours.
 func ReadMeta(f disk.FS, dir string) (Meta, error) {
 	name := path.Join(dir, metaFile)
-	b, err := readSmall(f, name, maxMeta)
+	b, err := disk.ReadFile(f, name, maxMeta)
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
 			return Meta{}, err
@@ -239,54 +208,9 @@ func refuseUnknown(f disk.FS, dir string) error {
 				return fmt.Errorf("%w: %s is Apache Kafka's data directory (it holds %s); give klamm a directory of its own", ErrForeign, dir, k)
 			}
 		}
-		if _, ok := parseDir(e.Name()); ok && e.IsDir() {
+		if _, ok := layout.ParseDir(e.Name()); ok && e.IsDir() {
 			return fmt.Errorf("%w: %s holds %s, and no %s says which cluster that belongs to; restore that file, or give klamm an empty directory", ErrForeign, dir, e.Name(), metaFile)
 		}
 	}
 	return nil
-}
-
-// parseDir splits a partition's directory name.
-func parseDir(name string) (ID, bool) {
-	i := strings.LastIndexByte(name, '-')
-	if i <= 0 || i+1 == len(name) {
-		return ID{}, false
-	}
-	for _, c := range []byte(name[i+1:]) {
-		if c < '0' || c > '9' {
-			return ID{}, false
-		}
-	}
-	n, err := strconv.ParseInt(name[i+1:], 10, 32)
-	if err != nil {
-		return ID{}, false
-	}
-	id := ID{Topic: name[:i], Partition: int32(n)}
-	return id, id.dir() == name
-}
-
-// anySize is the limit of readSmall for a file whose writer has none. Its content was in memory when it was written.
-const anySize = math.MaxInt
-
-// readSmall reads a file of at most limit bytes.
-func readSmall(f disk.FS, name string, limit int64) ([]byte, error) {
-	r, err := f.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	n, err := r.Size()
-	if err != nil {
-		return nil, err
-	}
-	if n > limit {
-		return nil, fmt.Errorf("%s has %d bytes where at most %d belong; restore the file", name, n, limit)
-	}
-	b := make([]byte, n)
-	if m, err := r.ReadAt(b, 0); m < len(b) && !errors.Is(err, io.EOF) {
-		return nil, err
-	} else {
-		b = b[:m]
-	}
-	return b, nil
 }

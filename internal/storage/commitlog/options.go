@@ -4,19 +4,11 @@ import (
 	"math"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 )
 
-// ID identifies a partition's log. Its directory is Topic-Partition, under the log
-// directory.
-type ID struct {
-	// Topic is the topic's name.
-	Topic string
-	// TopicID is the topic's id, or zero if it has none (the metadata log). Files that were
-	// written under another id are set aside.
-	TopicID [16]byte
-	// Partition is the partition's number, from 0.
-	Partition int32
-}
+// ID identifies a partition's log.
+type ID = layout.ID
 
 // Options configure one log. Times are in milliseconds, as in Kafka's keys, because a
 // time.Duration cannot hold their greatest values. The zero value keeps everything forever
@@ -123,7 +115,7 @@ type Options struct {
 // Limits of segments.
 const (
 	defaultSegmentBytes = 1 << 30
-	maxSegmentBytes     = math.MaxInt32
+	maxSegmentBytes     = layout.MaxSegmentBytes
 	minIndexInterval    = 16 << 10
 )
 

@@ -8,12 +8,12 @@ import (
 	"log/slog"
 	"math"
 	"math/rand/v2"
-	"path"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 )
 
 // partitionDir is the directory of one partition: the operations on its files that need none of the log's state. It takes no lock.
@@ -22,7 +22,15 @@ type partitionDir struct {
 	id *ID // the log's; recovery may fill in TopicID
 }
 
-func (p partitionDir) path(name string) string { return path.Join(p.d.path, p.id.dir(), name) }
+func (p partitionDir) path(name string) string { return p.layout().Path(name) }
+
+func (p partitionDir) layout() layout.Dir { return layout.Dir{FS: p.d.fs, Root: p.d.path, ID: p.id} }
+
+// idleFiles returns the place of the log's idle producers.
+func (p partitionDir) idleFiles() producer.Files {
+	bugs := producer.Bugs{StaleIdle: p.d.hooks.staleIdle, IdleAsEmpty: p.d.hooks.idleAsEmpty}
+	return producer.Files{Dir: p.layout(), HeapLimit: p.d.opt.HeapProducers, Bugs: bugs}
+}
 
 func (p partitionDir) logger() *slog.Logger {
 	return p.d.opt.Logger.With("topic", p.id.Topic, "partition", p.id.Partition)
@@ -173,26 +181,4 @@ func (p partitionDir) sync(lost func(name string, err error) error) error {
 		return p.d.fail(fmt.Errorf("fsync directory %s: %w", name, err))
 	}
 	return nil
-}
-
-// readCache returns up to limit bytes of a cache file from a position on. A file that is missing or cannot be read has none,
-// because the segments can replace it. The only error is a lack of file descriptors, which says nothing about the file.
-func (p partitionDir) readCache(name string, pos, limit int64) ([]byte, error) {
-	f, err := p.d.fs.Open(p.path(name))
-	if errors.Is(err, disk.ErrNoDescriptor) {
-		return nil, storageError(err)
-	}
-	if err != nil {
-		return nil, nil
-	}
-	defer f.Close()
-
-	size, err := f.Size()
-	if err != nil || size <= pos {
-		return nil, nil
-	}
-
-	b := make([]byte, min(size-pos, limit))
-	n, _ := f.ReadAt(b, pos)
-	return b[:n], nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -80,7 +81,7 @@ func TestBatchesInFlightToAFormerLeaderStayDuplicates(t *testing.T) {
 		return e
 	}
 	// Each leader gets ten batches of one record, so a sequence number is also an offset.
-	const leaders = rememberedLeaders + 2
+	const leaders = producer.RememberedLeaders + 2
 	for seq := range int32(10 * leaders) {
 		if err := follower.AppendAsFollower(send(leader, seq/10, 0, seq).Records); err != nil {
 			t.Fatal(err)
@@ -97,7 +98,7 @@ func TestBatchesInFlightToAFormerLeaderStayDuplicates(t *testing.T) {
 			}
 		}
 	}
-	inFlight := func(seq int32) bool { return seq >= 10 && seq%10 >= 10-rememberedBatches }
+	inFlight := func(seq int32) bool { return seq >= 10 && seq%10 >= 10-producer.RememberedBatches }
 	check(leader, inFlight)
 	check(follower, inFlight)
 

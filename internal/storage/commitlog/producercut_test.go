@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 func TestATruncationKeepsTheSequenceOfBatchesThatTheLogHasDeleted(t *testing.T) {
 	const id, to = 7, 2
 
-	write := func(offset int64, sequence int32, into ...*producers) record.Batch {
+	write := func(offset int64, sequence int32, into ...*producer.Table) record.Batch {
 		o := idempotent(id, 0, sequence)
 		o.Transactional = true
 		o.Control = sequence == record.NoSequence
@@ -29,24 +30,24 @@ func TestATruncationKeepsTheSequenceOfBatchesThatTheLogHasDeleted(t *testing.T) 
 
 		b.SetBaseOffset(offset)
 		for _, s := range into {
-			s.apply(b, 1, nil)
+			s.Apply(b, 1, nil)
 		}
 		return b
 	}
 
 	// The log begins with the first marker, so a replay finds only that.
-	var present, replayed producers
+	var present, replayed producer.Table
 	first := write(0, 0, &present)
 	write(1, record.NoSequence, &present, &replayed)
 	second := write(2, 1, &present)
 	write(3, record.NoSequence, &present)
 
-	present.cut(to, replayed.m)
+	present.Cut(to, &replayed)
 
-	if duplicate, err := present.check(&Entry{}, second); duplicate != nil || err != nil {
+	if duplicate, err := present.Check(second, 0, false); duplicate != nil || err != nil {
 		t.Errorf("the next batch: duplicate of %v, %v", duplicate, err)
 	}
-	if duplicate, err := present.check(&Entry{}, first); duplicate == nil || err != nil {
+	if duplicate, err := present.Check(first, 0, false); duplicate == nil || err != nil {
 		t.Errorf("a retry: duplicate of %v, %v", duplicate, err)
 	}
 }
@@ -71,7 +72,7 @@ func TestATruncationKeepsTheSequenceThatOnlyAnIdleFileHas(t *testing.T) {
 	l.evictIdle(time.Now().Add(time.Hour))
 
 	// The heap forgets sequence number 1, and compaction removes its batch.
-	for i := range int32(2 * rememberedBatches) {
+	for i := range int32(2 * producer.RememberedBatches) {
 		write(2+i, "replaced")
 	}
 	seal(t, l)

@@ -4,10 +4,9 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"maps"
-	"slices"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
@@ -60,48 +59,31 @@ func (l *Log) journalOrigin(to int64) (origin, bool) {
 
 	// A truncation before the unit's point has removed its last segment or shortened it, and a shortened one never grows again.
 	last := u.segs[len(u.segs)-1]
-	i := l.store.segs.search(last.base)
-	if i < 0 || l.store.segs[i].segmentID != last.segmentID || l.store.segs[i].size < last.size {
+	i := l.store.segs.search(last.Base)
+	if i < 0 || l.store.segs[i].segmentID != idOf(last) || l.store.segs[i].size < last.Size {
 		return origin{}, false
 	}
-	return origin{snapshot: snapshot{prod: u.prod, idle: u.idle}, segment: i, pos: last.size, offset: u.point}, true
+	return origin{snapshot: snapshot{prod: u.prod, idle: u.idle}, segment: i, pos: last.Size, offset: u.point}, true
 }
 
 // truncatedProducers returns a function that takes the producers' state back to offset to. Nothing changes before it is called,
 // so a truncation that fails leaves the state as it was. mu is held.
 func (l *Log) truncatedProducers(to int64) (commit func(), err error) {
-	if !l.prod.idle.failed && !l.prod.idle.reaches(to) {
+	if !l.prod.Damaged() && !l.prod.IdleReaches(to) {
 		// Only the producers that the cut leaves inexact are replayed. So the others stay as they are, or expired.
-		earlier, err := l.replayProducers(to, l.prod.inexactAt(to))
+		earlier, err := l.replayProducers(to, l.prod.InexactAt(to))
 		if err == nil {
-			err = l.preferIdleStates(earlier.m)
+			err = l.prod.PreferIdle(l.dir().idleFiles(), earlier)
 		}
 		if err != nil {
 			return nil, err
 		}
-		if !earlier.idle.failed && !l.prod.idle.failed {
-			return func() { l.prod.cut(to, earlier.m) }, nil
+		if !earlier.Damaged() && !l.prod.Damaged() {
+			return func() { l.prod.Cut(to, earlier) }, nil
 		}
 	}
 
 	return l.rebuiltProducers(to)
-}
-
-// preferIdleStates replaces the replayed states that an idle file knows better, because compaction or retention has removed
-// batches since it was written. That keeps the heap's state of a producer at least as recent as any file's, which appends
-// and mergeProducers both rely on. mu is held.
-func (l *Log) preferIdleStates(replayed map[int64]*producer) error {
-	for id, p := range replayed {
-		stored, err := l.prod.idle.find(l.dir(), id)
-		if err != nil {
-			return err
-		}
-
-		if stored != nil && stored.lastOffset() >= p.lastOffset() {
-			replayed[id] = stored
-		}
-	}
-	return nil
 }
 
 // rebuiltProducers is truncatedProducers for all producers, including those that have expired since offset to. mu is held.
@@ -111,8 +93,8 @@ func (l *Log) rebuiltProducers(to int64) (commit func(), err error) {
 }
 
 // replayProducers returns a state whose heap has only the producers with these ids, as they were at offset to. mu is held.
-func (l *Log) replayProducers(to int64, ids map[int64]bool) (*producers, error) {
-	s := new(producers)
+func (l *Log) replayProducers(to int64, ids map[int64]bool) (*producer.Table, error) {
+	s := new(producer.Table)
 	if len(ids) == 0 {
 		return s, nil
 	}
@@ -122,37 +104,37 @@ func (l *Log) replayProducers(to int64, ids map[int64]bool) (*producers, error) 
 			return nil, l.readError(err)
 		}
 
-		s.restore(from.prod, from.idle)
-		s.idle.expire(l.expiredBefore)
+		s.Restore(from.prod, from.idle)
+		s.HideExpired(l.expiredBefore)
 		for id := range ids {
-			if err := s.load(l.dir(), id, 0); err != nil {
+			if err := s.Load(l.dir().idleFiles(), id, 0); err != nil {
 				return nil, err
 			}
 		}
 
 		err = l.replayFrom(from, to, func(b record.Batch, appended int64) error {
 			if ids[b.ProducerID()] {
-				s.apply(b, appended, nil)
+				s.Apply(b, appended, nil)
 			}
 			return nil
 		})
-		maps.DeleteFunc(s.m, func(id int64, _ *producer) bool { return !ids[id] })
+		s.Keep(ids)
 		return s, err
 	}
 	panic("commitlog: a log has no origin")
 }
 
 // rebuildProducers returns the whole state at offset to, from the latest snapshot whose files are intact. mu is held.
-func (l *Log) rebuildProducers(to int64) (*producers, error) {
+func (l *Log) rebuildProducers(to int64) (*producer.Table, error) {
 	good := map[int64]int64{} // of damaged files: the size up to which references may be right
 	for from, err := range l.origins(to) {
 		if err != nil {
 			return nil, l.readError(err)
 		}
 
-		s := new(producers)
-		s.restore(from.prod, from.idle)
-		intact, err := l.checkIdle(&s.idle, good)
+		s := new(producer.Table)
+		s.Restore(from.prod, from.idle)
+		intact, err := s.CheckIdle(l.dir().idleFiles(), l.expiryTime(), good)
 		if err != nil {
 			return nil, err
 		}
@@ -161,60 +143,12 @@ func (l *Log) rebuildProducers(to int64) (*producers, error) {
 		}
 
 		return s, l.replayFrom(from, to, func(b record.Batch, appended int64) error {
-			err := s.replay(l.dir(), b, appended)
-			s.ended, s.aborted = s.ended[:0], s.aborted[:0] // the log has them
+			err := s.Replay(l.dir().idleFiles(), b, appended)
+			s.TakeEnded() // the log has them
 			return err
 		})
 	}
 	panic("commitlog: a log has no origin without files")
-}
-
-// replay applies a batch that is in the log, and keeps the heap within its limit.
-func (s *producers) replay(dir partitionDir, b record.Batch, appended int64) error {
-	if err := s.load(dir, b.ProducerID(), appended); err != nil {
-		return err
-	}
-
-	s.apply(b, appended, nil)
-	s.evictExcess(dir)
-	return nil
-}
-
-// checkIdle reads the files of a snapshot, and reports whether they are intact. It adds those that are not to good.
-func (l *Log) checkIdle(idle *idleProducers, good map[int64]int64) (bool, error) {
-	known := func(f *idleFile) bool {
-		size, damaged := good[f.id]
-		return f.failed || damaged && f.size > size
-	}
-
-	l.dropExpiredIdle(idle, func(*idleFile) bool { return true })
-	if slices.ContainsFunc(idle.files, known) {
-		return false, nil
-	}
-
-	for _, f := range idle.files {
-		err := f.load(l.dir())
-		if damage, ok := errors.AsType[*idleDamage](err); ok {
-			good[f.id] = damage.good
-			return false, nil
-		}
-		if err != nil {
-			return false, err
-		}
-	}
-	return true, nil
-}
-
-// dropExpiredIdle forgets the chosen files whose producers have all expired. Such a file is deleted, and snapshots
-// from before still name it.
-func (l *Log) dropExpiredIdle(idle *idleProducers, chosen func(*idleFile) bool) {
-	before := l.expiredBefore
-	if ms := l.opts.Load().ProducerExpirationMs; ms > 0 {
-		before = max(before, l.Now().UnixMilli()-ms)
-	}
-
-	idle.files = slices.DeleteFunc(idle.files, func(f *idleFile) bool { return f.newest < before && chosen(f) })
-	idle.recount()
 }
 
 // repairProducers builds the producers' state again after a file could not be read. A power failure can cause that, because
@@ -224,8 +158,8 @@ func (l *Log) repairProducers() error {
 		return err
 	}
 
-	l.dropExpiredIdle(&l.prod.idle, func(f *idleFile) bool { return f.failed })
-	if !l.prod.idle.failed {
+	l.prod.DropExpiredDamage(l.expiryTime())
+	if !l.prod.Damaged() {
 		l.producersChanged()
 		return nil
 	}
@@ -245,16 +179,11 @@ func (l *Log) repairProducers() error {
 }
 
 // replaceProducers takes over another state, and deletes the files that it does not need. mu is held.
-func (l *Log) replaceProducers(with *producers) {
-	old := l.prod.idle.files
+func (l *Log) replaceProducers(with *producer.Table) {
+	old := l.prod.IdleRefs()
 	l.prod = *with
 	l.expireProducers(l.expiredBefore)
-
-	for _, f := range old {
-		if !slices.ContainsFunc(l.prod.idle.files, func(kept *idleFile) bool { return kept.id == f.id }) {
-			_ = l.d.fs.Remove(l.path(idleName(f.id))) // one that stays is removed after the next start
-		}
-	}
+	l.prod.RemoveUnused(l.dir().idleFiles(), old)
 }
 
 // visitor gets the header of a batch, or all of a marker, and the time of the last append to its segment.
@@ -343,4 +272,13 @@ func (ss *segmentStore) replaySegment(
 		}
 		w.next(b)
 	}
+}
+
+// expiryTime returns the time before which a producer's last append has to be for it to have expired now.
+func (l *Log) expiryTime() int64 {
+	before := l.expiredBefore
+	if ms := l.opts.Load().ProducerExpirationMs; ms > 0 {
+		before = max(before, l.Now().UnixMilli()-ms)
+	}
+	return before
 }

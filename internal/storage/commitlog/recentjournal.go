@@ -8,6 +8,7 @@ import (
 	"path"
 	"runtime"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/framing"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
@@ -79,7 +80,7 @@ func (d *Dir) closeRecent() {
 // (BenchmarkNoteRecent).
 func (l *Log) recentStep() int64 {
 	l.store.st.Lock()
-	elements := len(l.prod.m) + len(l.prod.idle.files) + len(l.store.segs) + len(l.txns.aborted)/4
+	elements := l.prod.Len() + l.prod.IdleFiles() + len(l.store.segs) + len(l.txns.aborted)/4
 	l.store.st.Unlock()
 
 	return l.d.opt.recent + int64(elements)*l.d.opt.recent/16
@@ -135,7 +136,7 @@ func (d *Dir) forgetRecent(name string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if _, ok := j.units[name]; ok {
-		gone := appendFrame(nil, frameGone, func(b []byte) []byte { return append(b, name...) })
+		gone := framing.Append(nil, frameGone, func(b []byte) []byte { return append(b, name...) })
 		_ = j.note(gone, goneRefs(name))
 	}
 }
@@ -193,17 +194,17 @@ func (ss *segmentStore) check(ctx context.Context, u unread) {
 // copied or restored files while the broker ran.
 func (p partitionDir) confirms(u *unit) bool {
 	n := len(u.segs)
-	if n == 0 || u.segs[n-1].size == 0 {
+	if n == 0 || u.segs[n-1].Size == 0 {
 		return true
 	}
 	s := u.segs[n-1]
-	f, err := p.d.fs.Open(p.path(s.logName()))
+	f, err := p.d.fs.Open(p.path(idOf(s).logName()))
 	if err != nil {
 		return false
 	}
 	defer f.Close()
-	w := p.d.walk(f, u.last, s.base, s.size, 64<<10)
+	w := p.d.walk(f, u.last, s.Base, s.Size, 64<<10)
 	defer w.close()
 	b, err := w.batch()
-	return err == nil && b.Check() == nil && u.last+int64(b.Size()) == s.size && b.NextOffset() == u.point
+	return err == nil && b.Check() == nil && u.last+int64(b.Size()) == s.Size && b.NextOffset() == u.point
 }

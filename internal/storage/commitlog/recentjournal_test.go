@@ -95,10 +95,10 @@ func TestADeletedTopicLeavesNothingToItsSuccessor(t *testing.T) {
 		t.Fatal(err)
 	}
 	fill(t, l, 5000, 100) // as many as before
-	want := *l.prod.m[7]
+	want := l.prod.Snapshot()[0]
 	_ = d.Close()
 	_, l, _ = restart(t, m, Options{})
-	if got := l.prod.m[7]; got == nil || got.batches != want.batches {
+	if got := l.prod.Snapshot(); len(got) != 1 || got[0].ID != 7 || got[0].Batches != want.Batches {
 		t.Errorf("producer %+v, want %+v", got, want)
 	}
 }

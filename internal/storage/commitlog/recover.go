@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -25,13 +27,13 @@ type recovery struct {
 
 	// What the log takes over afterwards.
 	state      logState
-	prod       producers
+	prod       producer.Table
 	unreplayed []sharedEntry // the log's entries in the last process's write-ahead log; nil after success
 	unread     []unread      // what only klamm.recent vouches for
 	unsynced   int64         // bytes that are not known to be durable
 
-	known   []unitSegment // the segments in the journal
-	durable int64         // the offset below which everything was synced before the crash
+	known   []layout.Segment // the segments in the journal
+	durable int64            // the offset below which everything was synced before the crash
 
 	reread      bool  // summaries do not count
 	unadoptable int64 // the segments before this offset have been looked at for summaries
@@ -47,7 +49,7 @@ func (r *recovery) run(u, recent *unit) error {
 		return nil
 	}
 	if err != nil && !absent {
-		return fmt.Errorf("the directory of %s cannot be read: %w", r.dir.id.dir(), err)
+		return fmt.Errorf("the directory of %s cannot be read: %w", r.dir.id.Dir(), err)
 	}
 	for _, name := range have.rubbish {
 		if err := r.dir.d.fs.Remove(r.dir.path(name)); err != nil {
@@ -133,14 +135,14 @@ func (r *recovery) run(u, recent *unit) error {
 	r.state.made = !absent
 	r.state.durable = len(r.known) > 0
 	for _, s := range r.state.segs { // only the journal says what is durable
-		i, found := slices.BinarySearchFunc(r.known, s.base, func(k unitSegment, base int64) int {
-			return cmp.Compare(k.base, base)
+		i, found := slices.BinarySearchFunc(r.known, s.base, func(k layout.Segment, base int64) int {
+			return cmp.Compare(k.Base, base)
 		})
-		if !found || r.known[i].segmentID != s.segmentID {
+		if !found || idOf(r.known[i]) != s.segmentID {
 			i = -1
 		}
 		if s.synced, s.dirSynced = 0, i >= 0; i >= 0 {
-			s.synced = min(s.size, r.known[i].size)
+			s.synced = min(s.size, r.known[i].Size)
 		}
 		if s.synced < s.size {
 			off := s.base
@@ -216,22 +218,22 @@ func (r *recovery) finish(mark startMark, start int64) error {
 			r.remove(s)
 		}
 		r.state.segs, r.state.end = nil, start
-		r.prod.idle = idleProducers{} // a unit without segments cannot name these files
+		r.prod.DropIdle() // a unit without segments cannot name these files
 	}
 	r.state.start = start
 	r.state.flushed, r.state.direct = min(max(r.durable, start), r.state.end), r.state.end
 	r.state.hw = min(max(r.committed, start), r.state.flushed)
 	r.state.pruneDamage()
-	r.state.eps = r.state.eps.cut(r.state.end + 1)
+	r.state.eps = r.state.eps.Cut(r.state.end + 1)
 	r.state.cleaned.truncate(r.state.end)
 	r.state.txns.update(&r.prod)
-	r.prod.ended, r.prod.aborted = nil, nil
+	r.prod.FreeEnded()
 	r.state.txns.advance(r.state.hw)
 	r.state.txns.ended = coalesced(r.state.txns.ended)
 	r.state.txns.forgetBefore(r.state.start)
 	if active := r.state.segs.last(); active != nil {
 		r.saveIndex(active, unsavedAtCheckpoint)
-		r.prod.evictMost(r.dir)
+		r.prod.EvictMost(r.dir.idleFiles())
 	}
 	r.state.stale = true
 	r.unsynced, r.unreplayed = 0, nil
@@ -244,14 +246,14 @@ func (r *recovery) finish(mark startMark, start int64) error {
 // describes reports whether the unit belongs to the log that files make up. Segments below start
 // may be missing.
 func (u *unit) describes(files []segmentFile, start int64) bool {
-	for len(u.segs) > 1 && u.segs[1].base <= start {
+	for len(u.segs) > 1 && u.segs[1].Base <= start {
 		u.segs = u.segs[1:]
 	}
 	if len(u.segs) > len(files) {
 		return false
 	}
 	for i, s := range u.segs {
-		if files[i].segmentID != s.segmentID || files[i].size < s.size {
+		if files[i].segmentID != idOf(s) || files[i].size < s.Size {
 			return false
 		}
 	}
@@ -310,7 +312,7 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 	if file.until > 0 { // a cleaner may have removed its last batches
 		ends = -1
 	}
-	epoch := r.state.eps.last()
+	epoch := r.state.eps.Last()
 	now := r.dir.d.opt.Now().UnixMilli()
 	for !newer || w.off < next { // the rest was truncated
 		b, err := w.batch()
@@ -345,9 +347,9 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 		s.note(w.pos, b.BaseOffset(), b.MaxTimestamp(), r.dir.d.indexInterval(r.opts))
 		if e := b.LeaderEpoch(); e > epoch {
 			epoch = e
-			r.state.eps = r.state.eps.note(e, b.BaseOffset())
+			r.state.eps = r.state.eps.Note(e, b.BaseOffset())
 		}
-		if err := r.prod.replay(r.dir, b, now); err != nil {
+		if err := r.prod.Replay(r.dir.idleFiles(), b, now); err != nil {
 			return nil, err
 		}
 		r.state.cleaned.purges.observe(b, r.state.end)
@@ -362,8 +364,8 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 // continues there.
 func (r *recovery) missing(to int64, reason error) {
 	d := &Damage{From: r.state.end, To: to, reason: reason, tail: true}
-	if i := slices.IndexFunc(r.known, func(s unitSegment) bool { return r.state.end <= s.base && s.base < to }); i >= 0 {
-		d.Path = r.dir.path(r.known[i].logName())
+	if i := slices.IndexFunc(r.known, func(s layout.Segment) bool { return r.state.end <= s.Base && s.Base < to }); i >= 0 {
+		d.Path = r.dir.path(idOf(r.known[i]).logName())
 	} else if n := len(r.state.segs); n > 0 {
 		d.seg = r.state.segs[n-1]
 		d.Path, d.Position = r.dir.path(d.seg.logName()), d.seg.size

@@ -1,6 +1,10 @@
 package commitlog
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
+)
 
 // This file lets recovery take sealed segments from their summaries, and summarize the segments that it has to read.
 
@@ -26,7 +30,7 @@ func (r *recovery) adoptSummaries(files []segmentFile) (int, error) {
 	}
 
 	for i, last := range slices.Backward(run) {
-		b, err := r.dir.readPart(last.summaryName(), last.snapshot)
+		b, err := r.dir.readPart(idOf(last.Segment).summaryName(), last.snapshot)
 		if err != nil {
 			return 0, err
 		}
@@ -42,9 +46,9 @@ func (r *recovery) adoptSummaries(files []segmentFile) (int, error) {
 			}
 		}
 
-		r.prod = producers{}
-		r.prod.restore(snap.prod, snap.idle)
-		r.state.txns.ended, r.state.txns.firstOpen = snap.ended, r.prod.firstOpen()
+		r.prod = producer.Table{}
+		r.prod.Restore(snap.prod, snap.idle)
+		r.state.txns.ended, r.state.txns.firstOpen = snap.ended, r.prod.FirstOpen()
 		r.committed = max(r.committed, snap.hw)
 		r.durable = max(r.durable, last.end)
 		return i + 1, nil
@@ -54,19 +58,19 @@ func (r *recovery) adoptSummaries(files []segmentFile) (int, error) {
 
 // adoptSummary adds one segment to the log, except for its producers.
 func (r *recovery) adoptSummary(head *summary) error {
-	s := head.segment()
+	s := restoredSegment(head.Segment)
 	s.summary = summaryPublished
 	r.state.segs = append(r.state.segs, s)
 	r.state.end = head.end
 
 	for _, e := range head.eps {
-		r.state.eps = r.state.eps.note(e.epoch, e.start)
+		r.state.eps = r.state.eps.Note(e.Epoch, e.Start)
 	}
 	r.state.cleaned.purges.end = max(r.state.cleaned.purges.end, head.purged)
 
 	txns := &r.state.txns
-	if head.abortedCount == 0 || int64(len(txns.aborted))+head.abortedCount < int64(r.dir.d.leastStored()) {
-		list, intact, err := r.dir.readAborted(head.summaryName(), head)
+	if head.abortedCount == 0 || int64(len(txns.aborted))+head.abortedCount < int64(r.dir.d.opt.leastStored()) {
+		list, intact, err := r.dir.readAborted(s.summaryName(), head)
 		if err != nil {
 			return err
 		}
@@ -106,7 +110,7 @@ func (r *recovery) sealScanned(end int64) {
 	}
 	head := r.state.summaryOf(s, end, purged)
 	snapshot := r.pace.next(&r.prod, txns, min(r.committed, end), s.size)
-	if r.dir.putPendingSummary(s.logName(), head, endingIn(txns.aborted, s.base, end), snapshot) == nil {
+	if r.dir.putPendingSummary(s.logName(), head, producer.EndingIn(txns.aborted, s.base, end), snapshot) == nil {
 		s.summary = summaryPending
 	}
 }

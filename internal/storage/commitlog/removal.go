@@ -31,17 +31,17 @@ func (ls *leavers) add(l leaver) {
 	if ls.byName == nil {
 		ls.byName = map[string]leaver{}
 	}
-	ls.byName[l.id.dir()] = l
+	ls.byName[l.id.Dir()] = l
 }
 
 // leave ends a log and renames its directory. If that fails, it is tried again until the log is opened.
 func (d *Dir) leave(id ID, why string) error {
-	d.leavers.cancel(id.dir())
+	d.leavers.cancel(id.Dir())
 
 	err := d.tryToLeave(id, why)
 	if err != nil {
 		d.leavers.add(leaver{id, why})
-		return storageError(fmt.Errorf("move %s aside: %w", id.dir(), err))
+		return storageError(fmt.Errorf("move %s aside: %w", id.Dir(), err))
 	}
 	return nil
 }
@@ -75,7 +75,7 @@ func (d *Dir) tryToLeave(id ID, why string) error {
 
 // detach forgets a log, which may not be open, and returns it.
 func (d *Dir) detach(id ID) (*Log, error) {
-	name := id.dir()
+	name := id.Dir()
 	d.mu.Lock()
 	l := d.logs[name]
 	if l == nil {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 )
 
 // Truncate removes all records from offset to on. If to is inside a batch, the whole batch is
@@ -40,7 +41,7 @@ func (l *Log) truncateWith(to int64, producers producersAt) error {
 func (l *Log) truncate(to int64, producers producersAt) error {
 	if to >= l.store.end {
 		l.store.st.Lock()
-		l.store.eps = l.store.eps.cut(to)
+		l.store.eps = l.store.eps.Cut(to)
 		l.store.stale = true
 		l.store.st.Unlock()
 		return nil
@@ -116,7 +117,7 @@ func (l *Log) truncate(to int64, producers producersAt) error {
 func (l *Log) endAt(at int64) {
 	l.store.end = at
 	l.store.hw = min(l.store.hw, at)
-	l.store.eps = l.store.eps.cut(at)
+	l.store.eps = l.store.eps.Cut(at)
 	l.store.cuts++
 	l.store.keepDamage()
 	l.store.stale = true
@@ -161,8 +162,8 @@ func (l *Log) ResetWith(offset int64, seed Seed) error {
 		gen++
 	}
 	return l.store.replace(l.store.segs, nil, offset, gen, func() {
-		var seeded producers
-		seeded.restore(known, nil)
+		var seeded producer.Table
+		seeded.Restore(known, nil)
 		l.replaceProducers(&seeded)
 		l.producersChanged()
 		l.dropSeeds(offset, seed)
@@ -219,7 +220,7 @@ func (l *Log) AdvanceStart(offset int64) error {
 		l.store.segs = l.store.segs.replace(old)
 		l.store.start = offset
 		l.txns.forgetBefore(l.store.start)
-		l.store.eps = l.store.eps.advance(offset)
+		l.store.eps = l.store.eps.Advance(offset)
 		l.store.keepDamage()
 		l.store.stale = true
 		l.d.metrics.deleted.Add(float64(len(old)))

@@ -68,8 +68,8 @@ func (l *Log) stableAt(to int64) (int64, error) {
 
 		open := map[int64]int64{} // a snapshot has all open transactions in its heap
 		for _, p := range from.prod {
-			if delete(open, p.id); p.txnStart >= 0 {
-				open[p.id] = p.txnStart
+			if delete(open, p.ID); p.TxnStart >= 0 {
+				open[p.ID] = p.TxnStart
 			}
 		}
 

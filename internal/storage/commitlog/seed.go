@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"strings"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/framing"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -31,34 +33,16 @@ func (l *Log) SeedAt(offset int64) Seed {
 		l.dir().warnOfLostSeed(offset, err)
 	}
 
-	list := statesBefore(all, offset)
+	list := producer.StatesBefore(all, offset)
 	if len(list) == 0 {
 		return nil
 	}
 
-	b := appendProducers([]byte{seedVersion}, list)
+	b := producer.AppendList([]byte{seedVersion}, list)
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// statesBefore returns what the state of producers was at offset, as far as it is remembered. It overwrites all.
-func statesBefore(all []producer, offset int64) []producer {
-	list := all[:0]
-	for _, p := range all {
-		p.n = uint8(len(before(p.batches[:p.n], offset)))
-		if p.n == 0 {
-			continue
-		}
-
-		p.txnStart, p.former = -1, nil
-		if p.lastMarker >= offset {
-			p.lastMarker = noMarker
-		}
-		list = append(list, p)
-	}
-	return list
-}
-
-func (s Seed) producers() ([]producer, error) {
+func (s Seed) producers() ([]producer.Producer, error) {
 	if len(s) == 0 {
 		return nil, nil
 	}
@@ -68,9 +52,9 @@ func (s Seed) producers() ([]producer, error) {
 		return nil, errSeed
 	}
 
-	r := unitReader{b: s[1:end]}
-	list := r.producers()
-	if r.bad {
+	r := framing.NewReader(s[1:end])
+	list := producer.ReadList(r)
+	if r.Bad() {
 		return nil, errSeed
 	}
 	return list, nil
@@ -84,7 +68,7 @@ func (l *Log) plant(offset int64, seed Seed) error {
 		return nil
 	}
 
-	err := putFile(l.d.fs, l.path(seedName(offset)), seed, disk.File.Sync)
+	err := disk.PutFile(l.d.fs, l.path(seedName(offset)), seed, disk.File.Sync)
 	if errors.Is(err, disk.ErrFull) { // deleting segments is what makes room
 		l.dir().warnOfLostSeed(offset, err)
 		return nil
@@ -113,8 +97,8 @@ func (l *Log) dropSeeds(offset int64, seed Seed) {
 }
 
 // loadSeed returns the producers of the seed for offset. A damaged seed must not take the partition offline.
-func (p partitionDir) loadSeed(offset int64) ([]producer, error) {
-	b, err := readSmall(p.d.fs, p.path(seedName(offset)), anySize)
+func (p partitionDir) loadSeed(offset int64) ([]producer.Producer, error) {
+	b, err := disk.ReadFile(p.d.fs, p.path(seedName(offset)), disk.AnySize)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

@@ -4,6 +4,8 @@ import (
 	"sort"
 	"sync/atomic"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -36,7 +38,7 @@ type segment struct {
 	used      int64 // the IndexCache's round when it was read last
 
 	// aborted are the transactions whose markers are in a sealed segment, if abortedLoaded; see aborted.go.
-	aborted       []abortedTxn
+	aborted       []producer.Aborted
 	abortedLoaded bool
 	summary       summaryState
 
@@ -88,22 +90,31 @@ func newEmptySegment(id segmentID) *segment {
 	return s
 }
 
-// segment returns the durable segment that the journal or a summary describes.
-func (us unitSegment) segment() *segment {
-	s := newSegment(us.segmentID)
-	if us.size == 0 {
-		s = newEmptySegment(us.segmentID)
+// restoredSegment returns the durable segment that the journal or a summary describes.
+func restoredSegment(us layout.Segment) *segment {
+	s := newSegment(idOf(us))
+	if us.Size == 0 {
+		s = newEmptySegment(idOf(us))
 	}
 
-	s.size, s.synced = us.size, us.size
-	s.greatest, s.firstTime = us.greatest, us.firstTime
-	s.appended, s.dirSynced = us.appended, true
+	s.size, s.synced = us.Size, us.Size
+	s.greatest, s.firstTime = stamp{us.MaxTime, us.MaxTimeOffset}, us.FirstTime
+	s.appended, s.dirSynced = us.Appended, true
 	return s
 }
 
 // unit returns what the journal and a summary say about the segment.
-func (s *segment) unit() unitSegment {
-	return unitSegment{s.segmentID, s.size, s.greatest, s.firstTime, s.appended}
+func (s *segment) unit() layout.Segment {
+	return layout.Segment{
+		Base:          s.base,
+		Gen:           s.gen,
+		Until:         s.until,
+		Size:          s.size,
+		MaxTime:       s.greatest.time,
+		MaxTimeOffset: s.greatest.offset,
+		FirstTime:     s.firstTime,
+		Appended:      s.appended,
+	}
 }
 
 // clean returns the position before which no page is dirty.

@@ -28,7 +28,7 @@ func (sl segmentList) has(s *segment) bool {
 	return i >= 0 && sl[i] == s
 }
 
-// endOf returns the offset after segment i. end is the offset after the last one.
+// EndOf returns the offset after segment i. end is the offset after the last one.
 func (sl segmentList) endOf(i int, end int64) int64 {
 	if i+1 < len(sl) {
 		return sl[i+1].base

@@ -3,6 +3,8 @@ package commitlog
 import (
 	"math"
 	"slices"
+
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 )
 
 // A failover may truncate the log of a standby below its high watermark, down to its floor. Whatever cannot be undone, which
@@ -21,7 +23,7 @@ type floor struct {
 	offset int64
 	// spanning are the transactions with committed markers from offset on, in the order of their markers. txnIndex has
 	// forgotten them.
-	spanning []endedTxn
+	spanning []producer.Ended
 	// knownFrom is the offset before which spanning may lack markers, because they were committed before the log was opened, or
 	// before it became a standby.
 	knownFrom int64
@@ -32,18 +34,18 @@ type floor struct {
 }
 
 // note remembers the transactions of a sorted list that a new high watermark makes stable.
-func (f *floor) note(ended []endedTxn, hw int64) {
+func (f *floor) note(ended []producer.Ended, hw int64) {
 	for _, t := range ended {
 		switch {
-		case t.marker >= hw:
+		case t.Marker >= hw:
 			return
-		case t.marker < f.offset:
+		case t.Marker < f.offset:
 		case len(f.spanning) < maxSpanning:
 			f.spanning = append(f.spanning, t)
 		default:
 			// The newest are merged, which only lowers the limit. If the oldest were, the floor might never pass them.
 			last := &f.spanning[maxSpanning-1]
-			*last = endedTxn{min(last.start, t.start), t.marker}
+			*last = producer.Ended{min(last.Start, t.Start), t.Marker}
 		}
 	}
 }
@@ -51,7 +53,7 @@ func (f *floor) note(ended []endedTxn, hw int64) {
 // raise moves the floor up.
 func (f *floor) raise(offset int64) {
 	f.offset = offset
-	f.spanning = slices.DeleteFunc(f.spanning, func(t endedTxn) bool { return t.marker < offset })
+	f.spanning = slices.DeleteFunc(f.spanning, func(t producer.Ended) bool { return t.Marker < offset })
 }
 
 // truncate forgets what is known from offset end on.
@@ -63,7 +65,7 @@ func (f *floor) truncate(end int64) {
 
 	// An entry may stand for several transactions, of which some keep their markers.
 	for i := range f.spanning {
-		f.spanning[i].marker = min(f.spanning[i].marker, end-1)
+		f.spanning[i].Marker = min(f.spanning[i].Marker, end-1)
 	}
 	f.raise(f.offset)
 }
@@ -79,7 +81,7 @@ func (f *floor) limit(standby bool) int64 {
 
 	limit := f.offset
 	for _, t := range f.spanning {
-		limit = min(limit, t.start)
+		limit = min(limit, t.Start)
 	}
 	return limit
 }

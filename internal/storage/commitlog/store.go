@@ -34,7 +34,7 @@ type segmentStore struct {
 func (ss *segmentStore) epochAt(offset int64) int32 {
 	ss.st.Lock()
 	defer ss.st.Unlock()
-	return ss.eps.at(offset)
+	return ss.eps.At(offset)
 }
 
 // close closes the files of all segments, and marks the log as gone.

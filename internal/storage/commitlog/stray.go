@@ -11,6 +11,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // strayTime is how long a stray directory is kept.
@@ -39,7 +42,7 @@ const maxName = 255
 
 // asideName returns the name that a partition's directory gets when it is set aside, in
 // Kafka's form: TOPIC-PARTITION.HEX-delete or -stray.
-func (id ID) asideName(tag []byte, why string) string {
+func asideName(id ID, tag []byte, why string) string {
 	rest := "-" + strconv.Itoa(int(id.Partition)) + "." + hex.EncodeToString(tag) + "-" + why
 	return id.Topic[:min(len(id.Topic), maxName-len(rest))] + rest
 }
@@ -57,7 +60,7 @@ func parseStray(name string) (s stray, ok bool) {
 		return s, false
 	}
 	s.name = name
-	s.id, ok = parseDir(rest[:i])
+	s.id, ok = layout.ParseDir(rest[:i])
 	tag, err := hex.DecodeString(rest[i+1:])
 	if !ok || err != nil {
 		return s, false
@@ -82,7 +85,7 @@ func (d *Dir) findStrays() error {
 		}
 		if s.since.IsZero() {
 			s.since = d.opt.Now()
-			s.name = s.id.asideName(strayTag(s.id, s.since), "stray")
+			s.name = asideName(s.id, strayTag(s.id, s.since), "stray")
 			if err := d.fs.Rename(path.Join(d.path, e.Name()), path.Join(d.path, s.name)); err != nil {
 				return err
 			}
@@ -132,7 +135,7 @@ const (
 func (d *Dir) SetAside(unknown, kept func(ID) bool) error {
 	for _, id := range d.Found() {
 		d.mu.Lock()
-		open := d.logs[id.dir()] != nil
+		open := d.logs[id.Dir()] != nil
 		d.mu.Unlock()
 		if open || !unknown(id) {
 			continue
@@ -257,12 +260,12 @@ func (d *Dir) Rename(from [16]byte, to ID) error {
 		}
 	}
 	s.id = to
-	s.name = to.asideName(strayTag(to, s.since), "stray")
+	s.name = asideName(to, strayTag(to, s.since), "stray")
 	if err == nil {
 		err = d.fs.Rename(old, path.Join(d.path, s.name))
 	}
 	if err != nil {
-		return storageError(fmt.Errorf("restore %s: %w", to.dir(), err))
+		return storageError(fmt.Errorf("restore %s: %w", to.Dir(), err))
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -319,7 +322,7 @@ func (d *Dir) takeBack(l *Log) (bool, error) {
 	}
 	l.logger().Info("partition is in the metadata again, and gets its directory back", "event", "stray_directory_back", "directory", l.path(""))
 	var u *unit
-	if b, err := readSmall(d.fs, l.path(unitFile), anySize); err == nil {
+	if b, err := disk.ReadFile(d.fs, l.path(unitFile), disk.AnySize); err == nil {
 		u, _ = parseEntry(b) // without it, the summaries have to do
 		if err := d.fs.Remove(l.path(unitFile)); err != nil {
 			return false, err
@@ -346,7 +349,7 @@ func (d *Dir) removeStrays(now time.Time) {
 	d.mu.Unlock()
 	for _, s := range due {
 		name := path.Join(d.path, s.name)
-		if err := d.removeAll(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := disk.RemoveAll(d.fs, name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			d.opt.Logger.Warn("stray directory could not be removed", "event", "file_not_removed", "path", name, "err", err)
 			continue
 		}

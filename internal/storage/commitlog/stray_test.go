@@ -83,7 +83,7 @@ func TestTopicsWithTheLongestNameCanBeDeletedAndSetAside(t *testing.T) {
 		} else if l, err = d.detach(id); err == nil {
 			err = d.moveAside(l, unknown)
 		}
-		if _, there := os.Stat(dir + "/" + id.dir()); err != nil || there == nil {
+		if _, there := os.Stat(dir + "/" + id.Dir()); err != nil || there == nil {
 			t.Fatalf("partition %d: %v, and the directory is still there: %v", i, err, there == nil)
 		}
 	}

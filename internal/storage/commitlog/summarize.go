@@ -3,10 +3,10 @@ package commitlog
 import (
 	"errors"
 	"io/fs"
-	"math"
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
@@ -40,14 +40,14 @@ func (ls *segmentState) summarizable(end int64) bool {
 
 // summaryOf returns the head of a summary for a segment that ends at offset end.
 func (ls *segmentState) summaryOf(s *segment, end, purged int64) summary {
-	return summary{unitSegment: s.unit(), end: end, purged: min(purged, end), eps: ls.eps.between(s.base, end)}
+	return summary{Segment: s.unit(), end: end, purged: min(purged, end), eps: ls.eps.Between(s.base, end)}
 }
 
 // snapshotPace spaces snapshots of many producers, so that they add little to small segments. The zero value allows one.
 type snapshotPace struct{ owed int64 }
 
 // next returns the producers' snapshot for a segment of that size, or nil.
-func (pace *snapshotPace) next(prod *producers, txns *txnIndex, hw, size int64) []byte {
+func (pace *snapshotPace) next(prod *producer.Table, txns *txnIndex, hw, size int64) []byte {
 	const few, ratio = 4 << 10, 8
 
 	pace.owed -= size
@@ -55,7 +55,7 @@ func (pace *snapshotPace) next(prod *producers, txns *txnIndex, hw, size int64) 
 		return nil
 	}
 
-	b := appendSnapshot(nil, snapshot{prod: prod.snapshot(), idle: prod.idle.refs(), hw: hw, ended: txns.ended})
+	b := appendSnapshot(nil, snapshot{prod: prod.Snapshot(), idle: prod.IdleRefs(), hw: hw, ended: txns.ended})
 	pace.owed = ratio * int64(len(b)-few)
 	return b
 }
@@ -85,8 +85,8 @@ func (l *Log) summarizeLast(s *segment) {
 	txns.ended = coalesced(txns.ended)
 	ss.st.Unlock()
 
-	snapshot := l.pace.next(&l.prod, &txns, hw, head.size)
-	if l.dir().putPendingSummary(s.logName(), head, endingIn(txns.aborted, s.base, head.end), snapshot) != nil {
+	snapshot := l.pace.next(&l.prod, &txns, hw, head.Size)
+	if l.dir().putPendingSummary(s.logName(), head, producer.EndingIn(txns.aborted, s.base, head.end), snapshot) != nil {
 		return
 	}
 
@@ -100,7 +100,7 @@ func (l *Log) summarizeLast(s *segment) {
 
 // summarizeCleaned gives a summary to a durable segment that is about to replace old. It keeps the snapshot of the last one,
 // because a cleaner does not change the producers' state. change is held.
-func (l *Log) summarizeCleaned(old segmentList, with *segment, aborted []abortedTxn, purged int64) {
+func (l *Log) summarizeCleaned(old segmentList, with *segment, aborted []producer.Aborted, purged int64) {
 	ss := &l.store
 	ss.st.Lock()
 	head := ss.summaryOf(with, with.until, max(purged, l.compactor.cleaned.purges.end))
@@ -124,7 +124,7 @@ func (ss *segmentStore) readSummary(s *segment, end int64) (*summary, string, er
 		ss.st.Unlock()
 
 		head, err := ss.dir().readSummary(name, s.segmentID, end)
-		if head != nil && (head.size == size || ss.d.hooks.staleSummary) || err != nil {
+		if head != nil && (head.Size == size || ss.d.hooks.staleSummary) || err != nil {
 			return head, name, err
 		}
 
@@ -211,7 +211,7 @@ func (l *Log) survey() {
 
 	found := map[string]bool{}
 	for _, e := range list {
-		if name := e.Name(); strings.HasSuffix(name, summaryExtension) || strings.HasSuffix(name, idleExtension) {
+		if name := e.Name(); strings.HasSuffix(name, summaryExtension) || strings.HasSuffix(name, producer.IdleExtension) {
 			info, err := e.Info()
 			found[name] = err == nil && info.Size() > 0 // a power failure can leave it empty
 		}
@@ -232,8 +232,8 @@ func (l *Log) survey() {
 	for _, s := range l.store.sealedIn() {
 		delete(found, s.summaryName())
 	}
-	for _, f := range l.prod.idle.files {
-		delete(found, idleName(f.id))
+	for _, f := range l.prod.IdleRefs() {
+		delete(found, producer.IdleName(f.ID))
 	}
 	for name := range found {
 		_ = l.d.fs.Remove(l.path(name))
@@ -275,7 +275,7 @@ func (l *Log) summarizeEarlier(s *segment) {
 	wanted := ss.summarizable(end)
 	ss.st.Unlock()
 
-	var aborted []abortedTxn
+	var aborted []producer.Aborted
 	var err error
 	if wanted {
 		aborted, err = l.abortedBetween(s.base, end, iosched.Bulk)
@@ -340,12 +340,4 @@ func (l *Log) publishSummaries() {
 	}
 
 	l.storeAborted()
-}
-
-// longestOf returns the greatest distance between the first offset and the marker of transactions.
-func longestOf(list []abortedTxn) (longest int64) {
-	for _, t := range list {
-		longest = max(longest, t.marker-t.start)
-	}
-	return min(longest, math.MaxInt64/2)
 }

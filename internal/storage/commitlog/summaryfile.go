@@ -7,6 +7,10 @@ import (
 	"io/fs"
 	"math"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/framing"
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
+	"github.com/klamm/klamm/internal/storage/commitlog/leaderepoch"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -26,11 +30,11 @@ const (
 
 // summary is the head of a summary file. Two parts follow it, which are read when they are needed.
 type summary struct {
-	unitSegment
-	end    int64  // the offset where the next segment begins
-	sample uint32 // see partitionDir.sample
-	purged int64  // see purges.end
-	eps    epochs // that have records in the segment
+	layout.Segment
+	end    int64               // the offset where the next segment begins
+	sample uint32              // see partitionDir.sample
+	purged int64               // see purges.end
+	eps    leaderepoch.History // that have records in the segment
 
 	abortedCount int64 // of transactions whose markers are in the segment
 	longest      int64 // the greatest distance between the first offset and the marker of these
@@ -47,11 +51,11 @@ type summaryPart struct {
 
 // snapshot is the state of producers and transactions at an offset.
 type snapshot struct {
-	prod []producer
-	idle []idleRef
+	prod []producer.Producer
+	idle []producer.IdleRef
 
-	hw    int64      // the high watermark at that time
-	ended []endedTxn // at or above it
+	hw    int64            // the high watermark at that time
+	ended []producer.Ended // at or above it
 }
 
 // sample returns a checksum of the first and the last bytes of a segment's file, up to that size.
@@ -78,65 +82,65 @@ func (p partitionDir) sample(name string, size int64) (uint32, error) {
 }
 
 // appendSummary appends a summary file to b. snapshot is the result of appendSnapshot, or empty.
-func appendSummary(b []byte, s summary, aborted []abortedTxn, snapshot []byte) []byte {
-	list := appendAborted(nil, aborted)
+func appendSummary(b []byte, s summary, aborted []producer.Aborted, snapshot []byte) []byte {
+	list := producer.AppendAborted(nil, aborted)
 
-	b = appendFrame(b, summaryVersion, func(b []byte) []byte {
+	b = framing.Append(b, summaryVersion, func(b []byte) []byte {
 		for _, v := range [...]int64{
-			s.base, int64(s.gen), s.until, s.size, s.end, int64(s.sample),
-			s.greatest.time, s.greatest.offset, s.firstTime, s.appended, s.purged,
-			int64(len(aborted)), longestOf(aborted),
+			s.Base, int64(s.Gen), s.Until, s.Size, s.end, int64(s.sample),
+			s.MaxTime, s.MaxTimeOffset, s.FirstTime, s.Appended, s.purged,
+			int64(len(aborted)), producer.LongestOf(aborted),
 			int64(len(list)), int64(crc32.Checksum(list, castagnoli)),
 			int64(len(snapshot)), int64(crc32.Checksum(snapshot, castagnoli)),
 		} {
 			b = binary.AppendVarint(b, v)
 		}
-		return appendEpochs(b, s.eps)
+		return leaderepoch.Append(b, s.eps)
 	})
 	return append(append(b, list...), snapshot...)
 }
 
 // parseSummary returns the head at the beginning of b, or nil if it is not intact or has another version.
 func parseSummary(b []byte) *summary {
-	p, size := nextFrame(b)
+	p, size := framing.Next(b)
 	if size == 0 || p[0] != summaryVersion {
 		return nil
 	}
 
-	r := unitReader{b: p[1:]}
-	number := func() int64 { return r.within(0, math.MaxInt64) }
-	sum := func() uint32 { return uint32(r.within(0, math.MaxUint32)) }
+	r := framing.NewReader(p[1:])
+	number := func() int64 { return r.Within(0, math.MaxInt64) }
+	sum := func() uint32 { return uint32(r.Within(0, math.MaxUint32)) }
 
 	s := new(summary)
-	s.segmentID = segmentID{base: number(), gen: sum(), until: number()}
-	s.size, s.end = r.within(0, maxSegmentBytes), number()
+	s.Base, s.Gen, s.Until = number(), sum(), number()
+	s.Size, s.end = r.Within(0, maxSegmentBytes), number()
 	s.sample = sum()
-	s.greatest = stamp{r.int(), r.int()}
-	s.firstTime, s.appended = r.int(), r.int()
+	s.MaxTime, s.MaxTimeOffset = r.Int(), r.Int()
+	s.FirstTime, s.Appended = r.Int(), r.Int()
 	s.purged = number()
 	s.abortedCount, s.longest = number(), number()
-	s.aborted = summaryPart{pos: int64(size), size: r.within(0, math.MaxUint32), sum: sum()}
-	s.snapshot = summaryPart{pos: s.aborted.pos + s.aborted.size, size: r.within(0, math.MaxUint32), sum: sum()}
-	s.eps = r.epochs()
+	s.aborted = summaryPart{pos: int64(size), size: r.Within(0, math.MaxUint32), sum: sum()}
+	s.snapshot = summaryPart{pos: s.aborted.pos + s.aborted.size, size: r.Within(0, math.MaxUint32), sum: sum()}
+	s.eps = leaderepoch.Read(r)
 
-	if r.bad || !s.eps.sorted() {
+	if r.Bad() || !s.eps.Sorted() {
 		return nil
 	}
 	return s
 }
 
 func appendSnapshot(b []byte, s snapshot) []byte {
-	b = appendProducers(b, s.prod)
-	b = appendIdleRefs(b, s.idle)
+	b = producer.AppendList(b, s.prod)
+	b = producer.AppendIdleRefs(b, s.idle)
 	b = binary.AppendUvarint(b, uint64(s.hw))
-	return appendEnded(b, s.ended)
+	return producer.AppendEnded(b, s.ended)
 }
 
 // parseSnapshot returns nil if b is not what appendSnapshot writes.
 func parseSnapshot(b []byte) *snapshot {
-	r := unitReader{b: b}
-	s := &snapshot{prod: r.producers(), idle: r.idleRefs(), hw: r.uint(), ended: r.ended()}
-	if r.bad {
+	r := framing.NewReader(b)
+	s := &snapshot{prod: producer.ReadList(r), idle: producer.ReadIdleRefs(r), hw: r.Uint(), ended: producer.ReadEnded(r)}
+	if r.Bad() {
 		return nil
 	}
 	return s
@@ -144,10 +148,10 @@ func parseSnapshot(b []byte) *snapshot {
 
 // readSummary returns the summary in a file, or nil unless it describes the segment with that id, which ends at offset end.
 func (p partitionDir) readSummary(name string, id segmentID, end int64) (*summary, error) {
-	b, err := p.readCache(name, 0, usualSummaryHead)
+	b, err := p.layout().ReadCache(name, 0, usualSummaryHead)
 	if len(b) == usualSummaryHead {
-		if size := frameHead + int64(binary.BigEndian.Uint32(b)); size > usualSummaryHead {
-			b, err = p.readCache(name, 0, size)
+		if size := framing.HeadSize + int64(binary.BigEndian.Uint32(b)); size > usualSummaryHead {
+			b, err = p.layout().ReadCache(name, 0, size)
 		}
 	}
 	if err != nil {
@@ -158,11 +162,11 @@ func (p partitionDir) readSummary(name string, id segmentID, end int64) (*summar
 	if s != nil && p.d.hooks.staleSummary {
 		return s, nil
 	}
-	if s == nil || s.segmentID != id || s.end != end {
+	if s == nil || idOf(s.Segment) != id || s.end != end {
 		return nil, nil
 	}
 
-	sample, err := p.sample(id.logName(), s.size)
+	sample, err := p.sample(id.logName(), s.Size)
 	if errors.Is(err, disk.ErrNoDescriptor) {
 		return nil, storageError(err)
 	}
@@ -178,7 +182,7 @@ func (p partitionDir) readPart(name string, part summaryPart) ([]byte, error) {
 		return nil, nil
 	}
 
-	b, err := p.readCache(name, part.pos, part.size)
+	b, err := p.layout().ReadCache(name, part.pos, part.size)
 	if err != nil || int64(len(b)) != part.size || crc32.Checksum(b, castagnoli) != part.sum && !p.d.hooks.uncheckedPart {
 		return nil, err
 	}
@@ -186,24 +190,24 @@ func (p partitionDir) readPart(name string, part summaryPart) ([]byte, error) {
 }
 
 // readAborted returns the aborted transactions in a summary file, and false if they are not intact.
-func (p partitionDir) readAborted(name string, s *summary) ([]abortedTxn, bool, error) {
+func (p partitionDir) readAborted(name string, s *summary) ([]producer.Aborted, bool, error) {
 	if s.abortedCount == 0 {
 		return nil, true, nil
 	}
 
 	b, err := p.readPart(name, s.aborted)
-	r := unitReader{b: b}
-	list := r.aborted()
-	return list, !r.bad, err
+	r := framing.NewReader(b)
+	list := producer.ReadAborted(r)
+	return list, !r.Bad(), err
 }
 
 // putPendingSummary writes the summary of a segment under its pending name. file is the name of the segment's file.
-func (p partitionDir) putPendingSummary(file string, s summary, aborted []abortedTxn, snapshot []byte) (err error) {
-	if s.sample, err = p.sample(file, s.size); err != nil {
+func (p partitionDir) putPendingSummary(file string, s summary, aborted []producer.Aborted, snapshot []byte) (err error) {
+	if s.sample, err = p.sample(file, s.Size); err != nil {
 		return err
 	}
 
-	name := p.path(s.summaryName() + pendingExtension)
+	name := p.path(idOf(s.Segment).summaryName() + pendingExtension)
 	if err := p.d.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

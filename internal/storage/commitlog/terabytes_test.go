@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -35,19 +37,19 @@ func plantLargeLog(dir partitionDir) error {
 			return f.Close()
 		}
 
-		head := summary{unitSegment: unitSegment{segmentID: id, size: largeSegmentBytes}, end: id.base + largeSegmentOffset}
-		head.greatest.time, head.firstTime, head.appended = 1<<41, 1<<41, 1<<41
+		head := summary{Segment: layout.Segment{Base: id.base, Size: largeSegmentBytes}, end: id.base + largeSegmentOffset}
+		head.MaxTime, head.FirstTime, head.Appended = 1<<41, 1<<41, 1<<41
 
-		var aborted []abortedTxn
+		var aborted []producer.Aborted
 		for k := range int64(largeAborted) {
-			aborted = append(aborted, abortedTxn{producer: k % largeProducers, start: id.base + 2*k, marker: id.base + 2*k + 1})
+			aborted = append(aborted, producer.Aborted{Producer: k % largeProducers, Start: id.base + 2*k, Marker: id.base + 2*k + 1})
 		}
 
 		state := snapshot{hw: head.end}
 		for k := range int64(largeProducers) {
-			p := producer{id: k, lastTime: 1 << 41, appended: 1 << 41, txnStart: -1, lastMarker: -1, n: rememberedBatches}
-			for b := range p.batches {
-				p.batches[b] = sent{offset: head.end - 10 + int64(b), seq: 1<<20 + int32(b)}
+			p := producer.Producer{ID: k, LastTime: 1 << 41, Appended: 1 << 41, TxnStart: -1, LastMarker: -1, N: producer.RememberedBatches}
+			for b := range p.Batches {
+				p.Batches[b] = producer.Batch{Offset: head.end - 10 + int64(b), Seq: 1<<20 + int32(b)}
 			}
 			state.prod = append(state.prod, p)
 		}

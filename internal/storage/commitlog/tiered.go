@@ -60,7 +60,7 @@ func (l *Log) Continues(end int64, epoch int32) bool {
 	case epoch < 0 || l.store.start == l.store.end:
 		return true
 	case l.store.start < end:
-		return l.store.eps.at(end-1) == epoch
+		return l.store.eps.At(end-1) == epoch
 	}
-	return l.store.eps.at(l.store.start) >= epoch
+	return l.store.eps.At(l.store.start) >= epoch
 }

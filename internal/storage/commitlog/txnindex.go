@@ -4,54 +4,41 @@ import (
 	"math"
 	"slices"
 	"sort"
+
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 )
 
 // txnIndex is what readers need to know about a log's transactions: where the unstable records begin, and which transactions
 // were aborted. It follows the producers' state, which only appends may read. The store's st guards it.
 type txnIndex struct {
-	firstOpen int64        // the first offset of the oldest open transaction, or -1
-	ended     []endedTxn   // whose markers are not below the high watermark yet, in the order of their markers
-	aborted   []abortedTxn // whose markers are in the log from storedTo on, in their order; only appended to, or replaced
+	firstOpen int64              // the first offset of the oldest open transaction, or -1
+	ended     []producer.Ended   // whose markers are not below the high watermark yet, in the order of their markers
+	aborted   []producer.Aborted // whose markers are in the log from storedTo on, in their order; only appended to, or replaced
 
 	// storedTo is the offset before which the segments' summaries have the aborted transactions, or 0. It is never inside the
 	// active segment. longest is the greatest distance between the first offset and the marker of those.
 	storedTo, longest int64
 }
 
-// endedTxn is a transaction that was committed or aborted.
-type endedTxn struct{ start, marker int64 }
-
-// abortedTxn is an aborted transaction.
-type abortedTxn struct {
-	producer, start, marker int64
-	stable                  int64 // no transaction that ended later began before this offset
-}
-
 // firstUnstable returns the first offset of a transaction that has not ended below the high watermark, or -1.
 func (x *txnIndex) firstUnstable() int64 {
 	least := x.firstOpen
 	for _, t := range x.ended {
-		if least < 0 || t.start < least {
-			least = t.start
+		if least < 0 || t.Start < least {
+			least = t.Start
 		}
 	}
 	return least
 }
 
-// endingIn returns the transactions of a sorted list whose markers are from offset from up to offset to.
-func endingIn(list []abortedTxn, from, to int64) []abortedTxn {
-	list = list[sort.Search(len(list), func(i int) bool { return list[i].marker >= from }):]
-	return slices.Clip(list[:sort.Search(len(list), func(i int) bool { return list[i].marker >= to })])
-}
-
 // visitOverlapping calls visit for the transactions of a sorted list that begin before offset to, and end at offset from or
 // later. It reports false if no transaction after the list can be among these.
-func visitOverlapping(list []abortedTxn, from, to int64, visit func(abortedTxn)) bool {
-	for _, t := range endingIn(list, from, math.MaxInt64) {
-		if t.start < to {
+func visitOverlapping(list []producer.Aborted, from, to int64, visit func(producer.Aborted)) bool {
+	for _, t := range producer.EndingIn(list, from, math.MaxInt64) {
+		if t.Start < to {
 			visit(t)
 		}
-		if t.stable >= to {
+		if t.Stable >= to {
 			return false
 		}
 	}
@@ -59,17 +46,17 @@ func visitOverlapping(list []abortedTxn, from, to int64, visit func(abortedTxn))
 }
 
 // byProducer returns a copy of aborted transactions, by producer id.
-func byProducer(list []abortedTxn) map[int64][]abortedTxn {
-	all := map[int64][]abortedTxn{}
+func byProducer(list []producer.Aborted) map[int64][]producer.Aborted {
+	all := map[int64][]producer.Aborted{}
 	for _, t := range list {
-		all[t.producer] = append(all[t.producer], t)
+		all[t.Producer] = append(all[t.Producer], t)
 	}
 	return all
 }
 
 // coalesced returns a copy of ended transactions in which the oldest of very many have become one. That holds the last stable
 // offset back a little longer. Only a log that was read without knowing its high watermark has so many.
-func coalesced(ended []endedTxn) []endedTxn {
+func coalesced(ended []producer.Ended) []producer.Ended {
 	const most = 256
 	if len(ended) <= most {
 		return slices.Clone(ended)
@@ -77,32 +64,30 @@ func coalesced(ended []endedTxn) []endedTxn {
 
 	kept := slices.Clone(ended[len(ended)-most:])
 	for _, t := range ended[:len(ended)-most] {
-		kept[0].start = min(kept[0].start, t.start)
+		kept[0].Start = min(kept[0].Start, t.Start)
 	}
 	return kept
 }
 
 // store forgets the aborted transactions whose markers are before offset to, because summaries have them.
 func (x *txnIndex) store(to int64) {
-	x.longest = max(x.longest, longestOf(endingIn(x.aborted, 0, to)))
-	x.aborted = append([]abortedTxn(nil), endingIn(x.aborted, to, math.MaxInt64)...)
+	x.longest = max(x.longest, producer.LongestOf(producer.EndingIn(x.aborted, 0, to)))
+	x.aborted = append([]producer.Aborted(nil), producer.EndingIn(x.aborted, to, math.MaxInt64)...)
 	x.storedTo = to
 }
 
 // update takes over the transactions that have ended in prod since the last call, and notes the oldest open one.
-func (x *txnIndex) update(prod *producers) {
-	if len(prod.ended) > 0 {
-		x.ended = append(x.ended, prod.ended...)
-		prod.ended = prod.ended[:0]
-		x.aborted = append(x.aborted, prod.aborted...)
-		prod.aborted = prod.aborted[:0]
+func (x *txnIndex) update(prod *producer.Table) {
+	if ended, aborted := prod.TakeEnded(); len(ended) > 0 {
+		x.ended = append(x.ended, ended...)
+		x.aborted = append(x.aborted, aborted...)
 	}
-	x.firstOpen = prod.firstOpen()
+	x.firstOpen = prod.FirstOpen()
 }
 
 // advance makes the transactions stable whose markers are below the high watermark.
 func (x *txnIndex) advance(hw int64) {
-	for len(x.ended) > 0 && x.ended[0].marker < hw {
+	for len(x.ended) > 0 && x.ended[0].Marker < hw {
 		x.ended = x.ended[1:]
 		if len(x.ended) == 0 {
 			x.ended = nil
@@ -111,21 +96,21 @@ func (x *txnIndex) advance(hw int64) {
 }
 
 // truncate forgets the markers from offset end on. prod is the producers' state at end.
-func (x *txnIndex) truncate(end int64, prod *producers) {
-	x.aborted = endingIn(x.aborted, 0, end)
-	x.firstOpen = prod.firstOpen()
+func (x *txnIndex) truncate(end int64, prod *producer.Table) {
+	x.aborted = producer.EndingIn(x.aborted, 0, end)
+	x.firstOpen = prod.FirstOpen()
 
 	// A transaction that loses its marker is open again, or gone. An entry that is neither was coalesced, and stands for some
 	// whose markers stay.
-	cut := sort.Search(len(x.ended), func(i int) bool { return x.ended[i].marker >= end })
+	cut := sort.Search(len(x.ended), func(i int) bool { return x.ended[i].Marker >= end })
 	start := end
 	for _, t := range x.ended[cut:] {
-		start = min(start, t.start)
+		start = min(start, t.Start)
 	}
 
 	x.ended = x.ended[:cut]
 	if start < end && (x.firstOpen < 0 || start < x.firstOpen) {
-		x.ended = append(x.ended, endedTxn{start, end - 1})
+		x.ended = append(x.ended, producer.Ended{start, end - 1})
 	}
 }
 
@@ -135,19 +120,19 @@ func (x *txnIndex) forgetBefore(start int64) {
 		x.storedTo, x.longest = 0, 0
 	}
 
-	i := sort.Search(len(x.aborted), func(i int) bool { return x.aborted[i].marker >= start })
+	i := sort.Search(len(x.aborted), func(i int) bool { return x.aborted[i].Marker >= start })
 	if i > 0 {
-		x.aborted = append([]abortedTxn(nil), x.aborted[i:]...)
+		x.aborted = append([]producer.Aborted(nil), x.aborted[i:]...)
 	}
 }
 
 // withoutMarkers returns the aborted transactions whose markers a cleaner has not removed. gone are sorted offsets.
-func withoutMarkers(list []abortedTxn, gone []int64) []abortedTxn {
+func withoutMarkers(list []producer.Aborted, gone []int64) []producer.Aborted {
 	if len(gone) == 0 {
 		return list
 	}
-	return slices.DeleteFunc(slices.Clone(list), func(t abortedTxn) bool {
-		_, found := slices.BinarySearch(gone, t.marker)
+	return slices.DeleteFunc(slices.Clone(list), func(t producer.Aborted) bool {
+		_, found := slices.BinarySearch(gone, t.Marker)
 		return found
 	})
 }

@@ -33,7 +33,7 @@ func (l *Log) Undecided(from, to int64) *Damage {
 
 // noteDamage adds damage at the end of what recovery has read so far.
 func (r *recovery) noteDamage(d *Damage) {
-	if open := r.prod.firstOpen(); d.tail && open >= 0 {
+	if open := r.prod.FirstOpen(); d.tail && open >= 0 {
 		d.undecided = d.From - open
 	}
 	r.state.insertDamage(d)

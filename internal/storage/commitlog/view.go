@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/leaderepoch"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
@@ -17,7 +18,7 @@ type View struct {
 
 	store *segmentStore
 	segs  segmentList
-	eps   epochs
+	eps   leaderepoch.History
 	cuts  uint32
 
 	// The store's st guards these.
@@ -48,7 +49,7 @@ func (l *Log) View() *View {
 }
 
 // EpochAt returns the leader epoch of the record at offset, or -1.
-func (v *View) EpochAt(offset int64) int32 { return v.eps.at(offset) }
+func (v *View) EpochAt(offset int64) int32 { return v.eps.At(offset) }
 
 // Crowds reports whether the view keeps deleted files on a disk that is short of space.
 func (v *View) Crowds() bool {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/iosched"
 	"github.com/klamm/klamm/internal/storage/wal"
 )
@@ -141,10 +142,7 @@ func (d *Dir) remember(l *Log) {
 // offset end. Everything below offset point was durable before.
 func appendSharedHead(b []byte, id ID, s segmentID, pos, point, end int64) []byte {
 	b = append(b, sharedAppend)
-	b = binary.AppendUvarint(b, uint64(len(id.Topic)))
-	b = append(b, id.Topic...)
-	b = binary.AppendUvarint(b, uint64(id.Partition))
-	b = append(b, id.TopicID[:]...)
+	b = layout.AppendID(b, id)
 	for _, v := range [...]int64{s.base, int64(s.gen), pos, point, end} {
 		b = binary.AppendUvarint(b, uint64(v))
 	}

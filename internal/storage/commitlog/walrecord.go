@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/framing"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -91,7 +92,7 @@ type commitSlots struct {
 
 // encode fills c.slot.
 func (c *commitSlots) encode(id string, commit uint64) {
-	appendFrame(c.slot[:0], commitVersion, func(b []byte) []byte {
+	framing.Append(c.slot[:0], commitVersion, func(b []byte) []byte {
 		return append(binary.BigEndian.AppendUint64(b, commit), id...)
 	})
 }
@@ -102,7 +103,7 @@ func (c *commitSlots) create(f disk.FS, dir, id string) error {
 	c.encode(id, 0)
 
 	name := path.Join(dir, commitFile)
-	if err := replaceFile(f, name, append(c.slot, c.slot...)); err != nil {
+	if err := disk.ReplaceFile(f, name, append(c.slot, c.slot...)); err != nil {
 		return err
 	}
 
@@ -116,7 +117,7 @@ func (c *commitSlots) create(f disk.FS, dir, id string) error {
 // readCommit returns the highest number that dir has recorded for a log.
 func readCommit(f disk.FS, dir, id string) (commit uint64, err error) {
 	name := path.Join(dir, commitFile)
-	b, err := readSmall(f, name, 2*disk.MaxSectorSize)
+	b, err := disk.ReadFile(f, name, 2*disk.MaxSectorSize)
 	if err != nil {
 		return 0, err
 	}
@@ -124,7 +125,7 @@ func readCommit(f disk.FS, dir, id string) (commit uint64, err error) {
 	const head = 1 + 8
 	err = fmt.Errorf("%s is damaged", name)
 	for _, slot := range [][]byte{b[:len(b)/2], b[len(b)/2:]} {
-		if p, _ := nextFrame(slot); len(p) > head && p[0] == commitVersion && string(p[head:]) == id {
+		if p, _ := framing.Next(slot); len(p) > head && p[0] == commitVersion && string(p[head:]) == id {
 			commit = max(commit, binary.BigEndian.Uint64(p[1:]))
 			err = nil
 		}

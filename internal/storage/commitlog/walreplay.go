@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/framing"
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/storage/wal"
 )
@@ -79,17 +81,17 @@ func wholeShared(b []byte) bool {
 
 // parseShared returns an entry, except for batches, and the directory of its partition.
 func parseShared(b []byte) (s sharedEntry, dir string, ok bool) {
-	id, rest, ok := parseUnitID(b[1:])
+	id, rest, ok := layout.ParseID(b[1:])
 	if b[0] != sharedAppend || !ok {
 		return s, "", false
 	}
-	r := unitReader{b: rest}
+	r := framing.NewReader(rest)
 	s = sharedEntry{
-		segmentID: segmentID{base: r.uint(), gen: uint32(r.uint31())},
-		topic:     id.TopicID, pos: r.uint(), durable: r.uint(), end: r.uint(),
+		segmentID: segmentID{base: r.Uint(), gen: uint32(r.Uint31())},
+		topic:     id.TopicID, pos: r.Uint(), durable: r.Uint(), end: r.Uint(),
 	}
-	s.head = int64(len(b) - len(r.b))
-	return s, id.dir(), !r.bad
+	s.head = int64(len(b) - len(r.Rest()))
+	return s, id.Dir(), !r.Bad()
 }
 
 var errShared = errors.New("an entry is malformed, although its checksum is right; it may be from a newer version of klamm")

@@ -91,7 +91,7 @@ func (d *Dir) startSeparateWAL() error {
 // createHome creates and locks an empty log, and returns how large it may become.
 func (d *Dir) createHome() (size int64, err error) {
 	s := &d.separate
-	if err := mkdirDurably(d.fs, s.home); err != nil {
+	if err := disk.MkdirDurably(d.fs, s.home); err != nil {
 		return 0, err
 	}
 	if disk.Volatile(d.fs, s.home) && !disk.Volatile(d.fs, d.path) {
@@ -100,7 +100,7 @@ func (d *Dir) createHome() (size int64, err error) {
 	if s.lock, err = d.fs.Lock(s.home); err != nil {
 		return 0, err
 	}
-	if err := putFile(d.fs, path.Join(s.home, metaFile), []byte(d.walOwner()), disk.File.Sync); err != nil {
+	if err := disk.PutFile(d.fs, path.Join(s.home, metaFile), []byte(d.walOwner()), disk.File.Sync); err != nil {
 		return 0, err
 	}
 	if err := wal.Prepare(d.fs, s.home); err != nil {
@@ -120,20 +120,6 @@ func (d *Dir) createHome() (size int64, err error) {
 		return 0, fmt.Errorf("the volume has %d bytes, and needs at least %d", total, shares*minSeparate)
 	}
 	return min(maxSeparate, total/shares), nil
-}
-
-// mkdirDurably creates a directory and its parents, and syncs their names.
-func mkdirDurably(f disk.FS, dir string) error {
-	if err := f.MkdirAll(dir); err != nil {
-		return err
-	}
-
-	// A process that was killed may have created any of the parents. Others may be read-only, or closed to this user.
-	parent := path.Dir(dir)
-	for above := parent; above != path.Dir(above); above = path.Dir(above) {
-		_ = f.SyncDir(path.Dir(above))
-	}
-	return f.SyncDir(parent)
 }
 
 // checkHome implements wal.Volume.Check.
@@ -289,8 +275,8 @@ func (d *Dir) removeSeparateWAL() {
 
 // removeHome removes a log, and its home unless that has one that wal.Old.Keep has set aside.
 func (d *Dir) removeHome(home string) {
-	if wal.Discard(d.fs, home) == nil && holdsOnlyFiles(d.fs, home) {
-		_ = d.removeAll(home)
+	if wal.Discard(d.fs, home) == nil && disk.HoldsOnlyFiles(d.fs, home) {
+		_ = disk.RemoveAll(d.fs, home)
 	}
 }
 
@@ -304,7 +290,7 @@ func (d *Dir) removeOldHomes() {
 			continue
 		}
 
-		owner, err := readSmall(d.fs, path.Join(home, metaFile), maxMeta)
+		owner, err := disk.ReadFile(d.fs, path.Join(home, metaFile), maxMeta)
 		if string(owner) != d.walOwner() && !errors.Is(err, fs.ErrNotExist) {
 			continue
 		}

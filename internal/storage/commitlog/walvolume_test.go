@@ -111,10 +111,10 @@ func TestASeparateLogIsFoundAfterTheKeyHasChanged(t *testing.T) {
 func TestALostLogIsRefusedUntilItIsBack(t *testing.T) {
 	for want, lose := range map[string]func(v *volumeTest, old *disk.Mem, files string) error{
 		"is missing":  func(v *volumeTest, _ *disk.Mem, _ string) error { return unmount(v.m, walVolume) },
-		"are missing": func(v *volumeTest, _ *disk.Mem, files string) error { return v.d.removeAll(files) },
+		"are missing": func(v *volumeTest, _ *disk.Mem, files string) error { return disk.RemoveAll(v.d.fs, files) },
 		"old copy":    func(v *volumeTest, old *disk.Mem, _ string) error { return copyFiles(v.m, old, walVolume) },
 		"another log": func(v *volumeTest, _ *disk.Mem, files string) error {
-			return replaceFile(v.m, path.Join(files, "1-0000000000000001"), nil)
+			return disk.ReplaceFile(v.m, path.Join(files, "1-0000000000000001"), nil)
 		},
 		disk.ErrIO.Error(): func(v *volumeTest, _ *disk.Mem, _ string) error {
 			failVolume(v.m, disk.OpRead, disk.ErrIO)

@@ -8,6 +8,10 @@ import (
 	"path"
 	"slices"
 	"sync/atomic"
+
+	"github.com/klamm/klamm/internal/storage/commitlog/framing"
+	"github.com/klamm/klamm/internal/storage/commitlog/leaderepoch"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // watermarksFile has the high watermarks of replicated logs, at most about a second old, so that a replica still knows
@@ -52,8 +56,8 @@ func (d *Dir) storeWatermarks() {
 	for _, l := range logs {
 		if u := l.watermarkUnit(rewrite); u != nil {
 			at := len(frames)
-			frames = appendFrame(frames, frameUnit, func(b []byte) []byte { return appendUnit(b, u) })
-			refs[u.id.dir()] = unitRef{int64(at), int64(len(frames) - at)}
+			frames = framing.Append(frames, frameUnit, func(b []byte) []byte { return appendUnit(b, u) })
+			refs[u.id.Dir()] = unitRef{int64(at), int64(len(frames) - at)}
 		}
 	}
 	if len(frames) == 0 {
@@ -93,11 +97,11 @@ func (l *Log) watermarkUnit(unmoved bool) *unit {
 		return nil
 	}
 	l.hwMoved = false
-	epoch := l.store.eps.at(l.store.hw - 1)
+	epoch := l.store.eps.At(l.store.hw - 1)
 	if epoch < 0 || l.store.hw <= l.store.start {
 		return nil
 	}
-	return &unit{id: l.id, hw: l.store.hw, eps: epochs{{epoch, 0}}}
+	return &unit{id: l.id, hw: l.store.hw, eps: leaderepoch.History{{epoch, 0}}}
 }
 
 // restoreWatermarks raises the high watermarks of the recovered logs to what the last process has stored.
@@ -105,7 +109,7 @@ func (l *Log) watermarkUnit(unmoved bool) *unit {
 // A log may have been truncated or replaced since. Two logs of a partition that have the same leader epoch at an offset
 // agree up to there, so a value counts only if the epoch matches.
 func (d *Dir) restoreWatermarks() {
-	b, err := readSmall(d.fs, path.Join(d.path, watermarksFile), anySize)
+	b, err := disk.ReadFile(d.fs, path.Join(d.path, watermarksFile), disk.AnySize)
 	if err != nil {
 		return
 	}
@@ -118,13 +122,13 @@ func (d *Dir) restoreWatermarks() {
 		if l == nil || l.failure() != nil {
 			continue
 		}
-		payload, _ := nextFrame(b[ref.pos:])
+		payload, _ := framing.Next(b[ref.pos:])
 		u, err := parseUnit(payload[1:])
 		if err != nil || len(u.eps) != 1 || u.id.TopicID != l.id.TopicID {
 			continue
 		}
 		l.store.st.Lock()
-		if hw := min(u.hw, l.store.end); l.store.eps.at(hw-1) == u.eps[0].epoch {
+		if hw := min(u.hw, l.store.end); l.store.eps.At(hw-1) == u.eps[0].Epoch {
 			l.raise(hw)
 			l.hwKept = true
 		}

@@ -1,22 +1,21 @@
-package commitlog
+package producer
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"math"
 	"slices"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/framing"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // Producers that have stopped writing leave the heap for files in the partition's directory. A file is a sequence of blocks, and
 // is only appended to. It is a cache and is never synced. docs/reference/format/segments.md has the format.
 const (
-	idleExtension = ".idle"
+	IdleExtension = ".idle"
 	idleVersion   = 1 // the kind of a block's frame
 
 	// idleBlockProducers is the most that a block has. A lookup reads one block, of about 4 KiB.
@@ -25,12 +24,12 @@ const (
 	idleFileBytes = 4 << 20
 )
 
-// idleRef names the beginning of a file, up to some block. The journal and the summaries of segments store these.
+// IdleRef names the beginning of a file, up to some block. The journal and the summaries of segments store these.
 //
 // The checksum ties a reference to exact bytes. A file has no meaning without one, so it cannot be stale by itself.
-type idleRef struct {
-	id   int64 // in its name
-	size int64
+type IdleRef struct {
+	ID   int64 // in its name
+	Size int64
 	sum  uint32 // over the checksums of the blocks
 
 	count          int64 // of states; a producer that came back and left again has several
@@ -43,11 +42,12 @@ type idleRef struct {
 	failed bool
 }
 
-func idleName(id int64) string { return fmt.Sprintf("%020d%s", id, idleExtension) }
+// IdleName returns the name of the file with that id.
+func IdleName(id int64) string { return fmt.Sprintf("%020d%s", id, IdleExtension) }
 
-// idleFile is an idleRef with what lookups need.
+// idleFile is an IdleRef with what lookups need.
 type idleFile struct {
-	idleRef
+	IdleRef
 	blocks []idleBlock // nil until a lookup needs them
 	used   bool        // there was a lookup since the last check for expired producers
 }
@@ -59,10 +59,10 @@ type idleBlock struct {
 	filter       [idleBlockProducers * 16 / 64]uint64 // a Bloom filter that is wrong for one id in 400
 }
 
-func newIdleBlock(pos, size int, list []producer) idleBlock {
+func newIdleBlock(pos, size int, list []Producer) idleBlock {
 	b := idleBlock{pos: uint32(pos), size: uint32(size), minID: math.MaxInt64}
 	for i := range list {
-		id := list[i].id
+		id := list[i].ID
 		b.minID, b.maxID = min(b.minID, id), max(b.maxID, id)
 		for _, bit := range b.bits(id) {
 			b.filter[bit/64] |= 1 << (bit % 64)
@@ -93,46 +93,54 @@ func (b *idleBlock) mayHave(id int64) bool {
 	return true
 }
 
-// idleDamage says that a file is missing, or differs from its reference.
-type idleDamage struct {
-	id   int64
+// IdleDamage says that a file is missing, or differs from its reference.
+type IdleDamage struct {
+	ID   int64
 	good int64 // references up to this size may still be right
 }
 
-func (e *idleDamage) Error() string {
-	return fmt.Sprintf("%s is missing or damaged after byte %d", idleName(e.id), e.good)
+// Error implements error.
+func (e *IdleDamage) Error() string {
+	return fmt.Sprintf("%s is missing or damaged after byte %d", IdleName(e.ID), e.good)
 }
 
-// parseIdleBlock returns the producers of the first block in b, and its size, or 0 if it is not intact.
-func parseIdleBlock(b []byte) (list []producer, size int) {
-	p, size := nextFrame(b)
+// AppendIdleBlock appends a block with producers to b.
+func AppendIdleBlock(b []byte, list []Producer) []byte {
+	return framing.Append(b, idleVersion, func(b []byte) []byte { return AppendList(b, list) })
+}
+
+// ParseIdleBlock returns the producers of the first block in b, and its size, or 0 if it is not intact.
+func ParseIdleBlock(b []byte) (list []Producer, size int) {
+	p, size := framing.Next(b)
 	if size == 0 || p[0] != idleVersion {
 		return nil, 0
 	}
 
-	r := unitReader{b: p[1:]}
-	list = r.producers()
-	if r.bad {
+	r := framing.NewReader(p[1:])
+	list = ReadList(r)
+	if r.Bad() {
 		return nil, 0
 	}
 	return list, size
 }
 
 // chain returns the checksum of a reference that has one more block.
-func chain(sum uint32, block []byte) uint32 { return crc32.Update(sum, castagnoli, block[:frameHead]) }
+func chain(sum uint32, block []byte) uint32 {
+	return framing.UpdateChecksum(sum, block[:framing.HeadSize])
+}
 
 // walk calls visit for the blocks, oldest first. What it was given counts only if the result is nil.
-func (ref *idleRef) walk(dir partitionDir, visit func(pos, size int, list []producer)) error {
-	b, err := dir.readCache(idleName(ref.id), 0, ref.size)
+func (ref *IdleRef) walk(dir Files, visit func(pos, size int, list []Producer)) error {
+	b, err := dir.ReadCache(IdleName(ref.ID), 0, ref.Size)
 	if err != nil {
 		return err
 	}
 
 	sum := uint32(0)
-	for pos := 0; int64(pos) < ref.size; {
-		list, size := parseIdleBlock(b[pos:])
+	for pos := 0; int64(pos) < ref.Size; {
+		list, size := ParseIdleBlock(b[pos:])
 		if size == 0 {
-			return &idleDamage{id: ref.id, good: int64(pos)}
+			return &IdleDamage{ID: ref.ID, good: int64(pos)}
 		}
 
 		visit(pos, size, list)
@@ -140,20 +148,20 @@ func (ref *idleRef) walk(dir partitionDir, visit func(pos, size int, list []prod
 		pos += size
 	}
 
-	if sum != ref.sum && !dir.d.hooks.staleIdle {
-		return &idleDamage{id: ref.id, good: ref.size - 1}
+	if sum != ref.sum && !dir.Bugs.StaleIdle {
+		return &IdleDamage{ID: ref.ID, good: ref.Size - 1}
 	}
 	return nil
 }
 
 // load reads the file, unless its blocks are known.
-func (f *idleFile) load(dir partitionDir) error {
+func (f *idleFile) load(dir Files) error {
 	if f.blocks != nil {
 		return nil
 	}
 
 	var blocks []idleBlock
-	err := f.walk(dir, func(pos, size int, list []producer) { blocks = append(blocks, newIdleBlock(pos, size, list)) })
+	err := f.walk(dir, func(pos, size int, list []Producer) { blocks = append(blocks, newIdleBlock(pos, size, list)) })
 	if err == nil {
 		f.blocks = blocks
 	}
@@ -161,7 +169,7 @@ func (f *idleFile) load(dir partitionDir) error {
 }
 
 // find returns the latest state of a producer in the file, or nil.
-func (f *idleFile) find(dir partitionDir, id int64) (*producer, error) {
+func (f *idleFile) find(dir Files, id int64) (*Producer, error) {
 	if id < f.minID || id > f.maxID {
 		return nil, nil
 	}
@@ -176,15 +184,15 @@ func (f *idleFile) find(dir partitionDir, id int64) (*producer, error) {
 			continue
 		}
 
-		b, err := dir.readCache(idleName(f.id), int64(block.pos), int64(block.size))
+		b, err := dir.ReadCache(IdleName(f.ID), int64(block.pos), int64(block.size))
 		if err != nil {
 			return nil, err
 		}
-		list, size := parseIdleBlock(b)
+		list, size := ParseIdleBlock(b)
 		if size == 0 {
-			return nil, &idleDamage{id: f.id, good: int64(block.pos)}
+			return nil, &IdleDamage{ID: f.ID, good: int64(block.pos)}
 		}
-		if at := slices.IndexFunc(list, func(p producer) bool { return p.id == id }); at >= 0 {
+		if at := slices.IndexFunc(list, func(p Producer) bool { return p.ID == id }); at >= 0 {
 			return new(list[at]), nil
 		}
 	}
@@ -192,34 +200,34 @@ func (f *idleFile) find(dir partitionDir, id int64) (*producer, error) {
 }
 
 // extend appends producers to the open file. After an error, the reference is as before.
-func (f *idleFile) extend(file disk.File, list []producer) error {
-	ref, blocks := f.idleRef, f.blocks
-	if ref.size == 0 {
+func (f *idleFile) extend(file disk.File, list []Producer) error {
+	ref, blocks := f.IdleRef, f.blocks
+	if ref.Size == 0 {
 		ref.minID, ref.oldest = math.MaxInt64, math.MaxInt64
 	}
 
 	var b []byte
 	for chunk := range slices.Chunk(list, idleBlockProducers) {
 		at := len(b)
-		b = appendFrame(b, idleVersion, func(b []byte) []byte { return appendProducers(b, chunk) })
+		b = AppendIdleBlock(b, chunk)
 		ref.sum = chain(ref.sum, b[at:])
-		if f.blocks != nil || f.size == 0 {
-			blocks = append(blocks, newIdleBlock(int(f.size)+at, len(b)-at, chunk))
+		if f.blocks != nil || f.Size == 0 {
+			blocks = append(blocks, newIdleBlock(int(f.Size)+at, len(b)-at, chunk))
 		}
 	}
-	if _, err := file.WriteAt(b, f.size); err != nil {
+	if _, err := file.WriteAt(b, f.Size); err != nil {
 		return err
 	}
 
-	ref.size += int64(len(b))
+	ref.Size += int64(len(b))
 	ref.count += int64(len(list))
 	for i := range list {
 		p := &list[i]
-		ref.minID, ref.maxID = min(ref.minID, p.id), max(ref.maxID, p.id)
-		ref.oldest, ref.newest = min(ref.oldest, p.appended), max(ref.newest, p.appended)
+		ref.minID, ref.maxID = min(ref.minID, p.ID), max(ref.maxID, p.ID)
+		ref.oldest, ref.newest = min(ref.oldest, p.Appended), max(ref.newest, p.Appended)
 		ref.last = max(ref.last, p.lastOffset())
 	}
-	f.idleRef, f.blocks = ref, blocks
+	f.IdleRef, f.blocks = ref, blocks
 	return nil
 }
 
@@ -230,9 +238,9 @@ type idleProducers struct {
 	failed bool  // some file has
 }
 
-func newIdleProducers(refs []idleRef) (s idleProducers) {
+func newIdleProducers(refs []IdleRef) (s idleProducers) {
 	for _, ref := range refs {
-		s.files = append(s.files, &idleFile{idleRef: ref})
+		s.files = append(s.files, &idleFile{IdleRef: ref})
 	}
 	s.recount()
 	return s
@@ -246,35 +254,30 @@ func (s *idleProducers) recount() {
 	}
 }
 
-func (s *idleProducers) refs() (refs []idleRef) {
+func (s *idleProducers) refs() (refs []IdleRef) {
 	for _, f := range s.files {
-		refs = append(refs, f.idleRef)
+		refs = append(refs, f.IdleRef)
 	}
 	return refs
 }
 
-// reaches reports whether any state has a batch from offset on.
-func (s *idleProducers) reaches(offset int64) bool {
-	return slices.ContainsFunc(s.files, func(f *idleFile) bool { return f.last >= offset })
-}
-
 // find returns a producer that has not expired, or nil. A damaged file sets failed, and is no error.
-func (s *idleProducers) find(dir partitionDir, id int64) (*producer, error) {
+func (s *idleProducers) find(dir Files, id int64) (*Producer, error) {
 	for _, f := range slices.Backward(s.files) {
 		if f.failed {
 			continue
 		}
 
 		p, err := f.find(dir, id)
-		_, damaged := errors.AsType[*idleDamage](err)
+		_, damaged := errors.AsType[*IdleDamage](err)
 		switch {
-		case damaged && dir.d.hooks.idleAsEmpty:
+		case damaged && dir.Bugs.IdleAsEmpty:
 		case damaged:
 			f.failed, s.failed = true, true
 			return nil, nil
 		case err != nil:
 			return nil, err
-		case p != nil && p.appended < f.expired:
+		case p != nil && p.Appended < f.expired:
 			return nil, nil
 		case p != nil:
 			return p, nil
@@ -284,10 +287,10 @@ func (s *idleProducers) find(dir partitionDir, id int64) (*producer, error) {
 }
 
 // add stores producers that have no open transaction. After an error, some of them may be stored.
-func (s *idleProducers) add(dir partitionDir, list []producer) error {
+func (s *idleProducers) add(dir Files, list []Producer) error {
 	const perWrite = idleFileBytes / 128 // a state takes fewer bytes, so no file gets much too large
 
-	slices.SortFunc(list, func(a, b producer) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(list, func(a, b Producer) int { return cmp.Compare(a.ID, b.ID) })
 	defer s.recount()
 
 	for chunk := range slices.Chunk(list, perWrite) {
@@ -299,20 +302,20 @@ func (s *idleProducers) add(dir partitionDir, list []producer) error {
 }
 
 // write appends producers to the last file, or to a new one.
-func (s *idleProducers) write(dir partitionDir, list []producer) error {
+func (s *idleProducers) write(dir Files, list []Producer) error {
 	if f, file := s.extensible(dir, list); f != nil {
 		defer file.Close()
 		return f.extend(file, list)
 	}
 
-	f := &idleFile{idleRef: idleRef{id: list[0].lastOffset()}}
+	f := &idleFile{IdleRef: IdleRef{ID: list[0].lastOffset()}}
 	if n := len(s.files); n > 0 {
-		f.id = max(f.id, s.files[n-1].id+1) // a missing file must not get a successor with its name
+		f.ID = max(f.ID, s.files[n-1].ID+1) // a missing file must not get a successor with its name
 	}
-	file, err := dir.d.fs.Create(dir.path(idleName(f.id)))
+	file, err := dir.FS.Create(dir.Path(IdleName(f.ID)))
 	for errors.Is(err, fs.ErrExist) {
-		f.id++
-		file, err = dir.d.fs.Create(dir.path(idleName(f.id)))
+		f.ID++
+		file, err = dir.FS.Create(dir.Path(IdleName(f.ID)))
 	}
 	if err != nil {
 		return err
@@ -321,7 +324,7 @@ func (s *idleProducers) write(dir partitionDir, list []producer) error {
 	err = f.extend(file, list)
 	_ = file.Close()
 	if err != nil {
-		_ = dir.d.fs.Remove(dir.path(idleName(f.id)))
+		_ = dir.FS.Remove(dir.Path(IdleName(f.ID)))
 		return err
 	}
 	s.files = append(s.files, f)
@@ -329,7 +332,7 @@ func (s *idleProducers) write(dir partitionDir, list []producer) error {
 }
 
 // extensible opens the last file if these producers can go there.
-func (s *idleProducers) extensible(dir partitionDir, list []producer) (*idleFile, disk.File) {
+func (s *idleProducers) extensible(dir Files, list []Producer) (*idleFile, disk.File) {
 	if len(s.files) == 0 {
 		return nil, nil
 	}
@@ -337,18 +340,18 @@ func (s *idleProducers) extensible(dir partitionDir, list []producer) (*idleFile
 
 	// A file that has begun to expire gets nothing new, so that it can be deleted. After the clock was set back, it would also
 	// count new states as expired.
-	expires := func(p producer) bool { return p.appended < f.expired }
-	if f.failed || f.size >= idleFileBytes || f.oldest < f.expired || slices.ContainsFunc(list, expires) {
+	expires := func(p Producer) bool { return p.Appended < f.expired }
+	if f.failed || f.Size >= idleFileBytes || f.oldest < f.expired || slices.ContainsFunc(list, expires) {
 		return nil, nil
 	}
 
-	file, err := dir.d.fs.Open(dir.path(idleName(f.id)))
+	file, err := dir.FS.Open(dir.Path(IdleName(f.ID)))
 	if err != nil {
 		return nil, nil
 	}
 
 	// A longer file has blocks that the summary of a later segment may refer to. A shorter one has lost its end.
-	if size, err := file.Size(); err != nil || size != f.size {
+	if size, err := file.Size(); err != nil || size != f.Size {
 		_ = file.Close()
 		return nil, nil
 	}
@@ -375,42 +378,4 @@ func (s *idleProducers) expire(before int64) (gone []*idleFile) {
 	s.files = kept
 	s.recount()
 	return gone
-}
-
-func appendIdleRefs(b []byte, refs []idleRef) []byte {
-	b = binary.AppendUvarint(b, uint64(len(refs)))
-	for _, f := range refs {
-		failed := int64(0)
-		if f.failed {
-			failed = 1
-		}
-		for _, v := range [...]int64{
-			f.id, f.size, int64(f.sum),
-			f.count, f.minID, f.maxID, f.last,
-			f.oldest, f.newest, f.expired, failed,
-		} {
-			b = binary.AppendVarint(b, v)
-		}
-	}
-	return b
-}
-
-// idleRefs reads what appendIdleRefs has written.
-func (r *unitReader) idleRefs() (refs []idleRef) {
-	for range r.count(11) {
-		refs = append(refs, idleRef{
-			id:      r.within(0, math.MaxInt64),
-			size:    r.within(1, math.MaxUint32),
-			sum:     uint32(r.within(0, math.MaxUint32)),
-			count:   r.int(),
-			minID:   r.int(),
-			maxID:   r.int(),
-			last:    r.int(),
-			oldest:  r.int(),
-			newest:  r.int(),
-			expired: r.int(),
-			failed:  r.int() == 1,
-		})
-	}
-	return refs
 }
