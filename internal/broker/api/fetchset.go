@@ -133,13 +133,13 @@ func (r *readResult) held() int {
 	if r.bytes != nil {
 		return len(r.bytes)
 	}
-	return len(r.Data.Bytes())
+	return len(r.Data.Bytes()) + len(r.Seed)
 }
 
 // Release implements rpc.Releaser.
 func (r *readResult) Release() {
 	r.Data.Release()
-	r.bytes = nil
+	r.bytes, r.Seed = nil, nil
 	r.pool.Put(r)
 }
 
@@ -373,7 +373,7 @@ func (f *fetch) poll() {
 		slot := f.queue[n]
 		p := f.parts[slot]
 		f.drop(p)
-		if f.total > 0 && (f.total >= f.maxBytes || f.held >= f.room || f.waited >= maxDiskWait && f.total >= f.minBytes) {
+		if f.filled() {
 			break
 		}
 		f.read(slot, p)
@@ -390,6 +390,14 @@ func (f *fetch) poll() {
 		f.enqueue(slot, f.parts[slot])
 	}
 	f.later = f.later[:0]
+}
+
+// filled reports whether the response takes no further partition.
+func (f *fetch) filled() bool {
+	if f.total == 0 { // it has no records, but may have seeds for a follower
+		return f.held > 0 && f.held >= min(f.maxBytes, f.room)
+	}
+	return f.total >= f.maxBytes || f.held >= f.room || f.waited >= maxDiskWait && f.total >= f.minBytes
 }
 
 // maxDiskWait is how long a fetch waits for cold records before it answers with those that it has. On a busy disk, a full

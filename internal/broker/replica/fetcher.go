@@ -590,10 +590,10 @@ func (f *fetcher) apply(c *copied, d *wire.FetchResponsePartitionData) {
 	case e == code.OffsetOutOfRange && d.LogStartOffset >= 0 && d.HighWatermark > c.at.watermark:
 		f.log.Info("this replica lacks records that it cannot append; copying the leader's log again", "event", "replica_resync",
 			"topic", c.partition.topic, "partition", c.partition.index, "end", c.at.end, "compacted_to", d.HighWatermark)
-		err = c.partition.resync(c.at, d.LogStartOffset)
+		err = c.partition.resync(c.at, d.LogStartOffset, d.Records)
 	case e == code.OffsetOutOfRange && d.LogStartOffset >= 0:
 		f.log.Info("the log is behind its leader's start, and begins anew there", "event", "replica_restarted", "topic", c.partition.topic, "partition", c.partition.index, "start", d.LogStartOffset)
-		err = c.partition.restart(c.at, d.LogStartOffset)
+		err = c.partition.restart(c.at, d.LogStartOffset, d.Records)
 	case e == code.OffsetMovedToTieredStorage:
 		if err = c.partition.resetToTier(c.at, d.LogStartOffset, d.Records); err == nil {
 			f.log.Info("the earlier records are in the store, so the log begins anew after them", "event", "replica_skipped_tier",

@@ -166,7 +166,7 @@ func (p *Partition) diverged(at position, e int32, end int64) error {
 		}
 		b := l.Bounds()
 		if end < b.Start {
-			return l.ResetTo(end)
+			return l.ResetWith(end, l.SeedAt(end))
 		}
 		return l.Truncate(min(end, b.End))
 	})
@@ -174,11 +174,11 @@ func (p *Partition) diverged(at position, e int32, end int64) error {
 
 // restart empties the log, which continues at the leader's start: it ends before that, or
 // has no records in common with the leader.
-func (p *Partition) restart(at position, start int64) error {
+func (p *Partition) restart(at position, start int64, seed commitlog.Seed) error {
 	if err := p.checkTruncation(at, start); err != nil {
 		return err
 	}
-	return p.shorten(at, func(l *commitlog.Log) error { return l.ResetTo(start) })
+	return p.resync(at, start, seed)
 }
 
 // shorten lets f remove records from a follower's log, unless the response to the fetch from at no longer applies.

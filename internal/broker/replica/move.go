@@ -38,7 +38,6 @@ type move struct {
 	mu   *sync.Mutex // the partition's; guards life, and what log says
 	life *lifecycle.Machine
 	log  *replicaLog
-	tier *tierState
 
 	order    *moveOrder
 	from, to *place
@@ -53,8 +52,8 @@ func (m *move) copy(ctx context.Context) error {
 	start := from.Bounds().Start
 	m.cuts = m.log.cuts.Load()
 
-	if b := to.Bounds(); b.Start != start || b.End != start { // it may be what an interrupted move has left
-		if err := to.ResetWith(start, m.tier.seedAt(start)); err != nil {
+	if start > 0 || to.Bounds().End > 0 { // it may be what an interrupted move has left
+		if err := to.ResetWith(start, from.SeedAt(start)); err != nil {
 			return err
 		}
 	}

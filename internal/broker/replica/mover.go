@@ -316,7 +316,7 @@ func (m *mover) move(ctx context.Context, p *Partition, order *moveOrder) error 
 	p.log.destination.Store(to)
 	defer p.log.destination.Store(nil)
 
-	attempt := &move{mu: &p.mu, life: &p.life, log: &p.log, tier: &p.tier, order: order, from: from, to: to}
+	attempt := &move{mu: &p.mu, life: &p.life, log: &p.log, order: order, from: from, to: to}
 	err = attempt.copy(ctx)
 	if err == nil {
 		err = m.announce(ctx, id, to.dir)

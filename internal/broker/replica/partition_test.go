@@ -675,7 +675,7 @@ func TestCase8ResponsesOfEarlierLeadersChangeNothing(t *testing.T) {
 	d := &wire.FetchResponsePartitionData{HighWatermark: 9, LogStartOffset: 9, Records: batch(record.BuilderOptions{}, "b")}
 	record.Batch(d.Records).SetBaseOffset(1)
 	_, err := p.receive(p.from(1), d)
-	for _, err := range []error{err, p.diverged(p.from(1), 0, 0), p.restart(p.from(1), 9)} {
+	for _, err := range []error{err, p.diverged(p.from(1), 0, 0), p.restart(p.from(1), 9, nil)} {
 		if !errors.Is(err, errMoved) {
 			t.Errorf("got %v", err)
 		}
@@ -684,7 +684,7 @@ func TestCase8ResponsesOfEarlierLeadersChangeNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.lead(1, self, nil)
-	for _, err := range []error{p.diverged(p.from(2), 0, 0), p.diverged(p.from(3), 0, 0), p.restart(p.from(3), 9)} {
+	for _, err := range []error{p.diverged(p.from(2), 0, 0), p.diverged(p.from(3), 0, 0), p.restart(p.from(3), 9, nil)} {
 		if !errors.Is(err, errMoved) {
 			t.Errorf("as the leader: got %v", err)
 		}

@@ -46,13 +46,23 @@ func (p *Partition) pin(l *commitlog.Log, q *ReadQuery, out *ReadResult) error {
 // orderResync answers a follower with the log's start, where it starts over, and with a high watermark as proof that it
 // lacks committed records.
 func orderResync(l *commitlog.Log, out *ReadResult) error {
-	out.LogStart, out.HighWatermark = l.Bounds().Start, l.Purged()
+	out.restartAt(l, l.Bounds().Start)
+	out.HighWatermark = l.Purged()
 	return code.OffsetOutOfRange
 }
 
-// resync empties the log of a follower, which continues at start.
-func (p *Partition) resync(at position, start int64) error {
-	return p.shorten(at, func(l *commitlog.Log) error { return l.ResetTo(start) })
+// restartAt tells a follower where its log begins anew. It will not see the batches before that, so it gets their
+// producers from l. Otherwise it would store a retry of one of them again when it leads.
+func (r *ReadResult) restartAt(l *commitlog.Log, start int64) {
+	r.LogStart = start
+	if start > 0 {
+		r.Seed = l.SeedAt(start)
+	}
+}
+
+// resync empties the log of a follower, which continues at start with the producers in a seed.
+func (p *Partition) resync(at position, start int64, seed commitlog.Seed) error {
+	return p.shorten(at, func(l *commitlog.Log) error { return l.ResetWith(start, seed) })
 }
 
 // truncate removes what the leader does not have, like diverged. After an unclean election that can include records
@@ -66,5 +76,5 @@ func (p *Partition) truncate(at position, epoch int32, end int64) error {
 	if err != nil || at.end >= compacted || at.end == at.start || p.inSync(p.self) {
 		return err
 	}
-	return p.resync(at, at.start)
+	return p.resync(at, at.start, p.Log().SeedAt(at.start))
 }

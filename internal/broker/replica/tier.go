@@ -96,8 +96,5 @@ func (p *Partition) resetToTier(at position, end int64, seed commitlog.Seed) err
 	if tier := p.Tier(); tier == nil || tier.End < end {
 		return errTierUnknown
 	}
-	if err := p.checkTruncation(at, end); err != nil {
-		return err
-	}
-	return p.shorten(at, func(l *commitlog.Log) error { return l.ResetWith(end, seed) })
+	return p.restart(at, end, seed)
 }

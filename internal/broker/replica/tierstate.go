@@ -135,20 +135,12 @@ func (t *tierState) orderRestart(
 	l *commitlog.Log, q *ReadQuery, b commitlog.Bounds, entry *metadata.Tier, out *ReadResult,
 ) error {
 	if t.skipsUploaded(q.FollowerID, entry) && entry.End >= b.Start { // the follower needs no store for that
-		out.LogStart, out.Seed = entry.End, l.SeedAt(entry.End)
+		out.restartAt(l, entry.End)
 		return code.OffsetMovedToTieredStorage
 	}
 
-	out.LogStart = b.Start
+	out.restartAt(l, b.Start)
 	return code.OffsetOutOfRange
-}
-
-// seedAt returns the seed for a copy of the log that begins at offset. Only a tiered one needs it.
-func (t *tierState) seedAt(offset int64) commitlog.Seed {
-	if t.entry() == nil {
-		return nil
-	}
-	return t.log.current().SeedAt(offset)
 }
 
 // read reads uploaded records for a consumer. b are the log's bounds.

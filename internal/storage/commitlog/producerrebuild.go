@@ -20,7 +20,7 @@ type origin struct {
 }
 
 // origins yields the snapshots at or before offset to, latest first. The last one is at the log's first segment, and
-// has only a tiered log's seed. mu is held.
+// has only the seed. mu is held.
 func (l *Log) origins(to int64) iter.Seq2[origin, error] {
 	return func(yield func(origin, error) bool) {
 		segs := l.store.segs

@@ -126,8 +126,12 @@ func (r *recovery) run(u, recent *unit) error {
 		if len(have.segments) > 0 {
 			first = have.segments[0].base
 		}
-		if u.prod, err = r.dir.loadSeed(first); err != nil {
+		seeded, err := r.dir.loadSeed(first)
+		if err != nil {
 			return err
+		}
+		if len(seeded) > 0 { // otherwise the seed is for another offset, and the journal may know more
+			u.prod = seeded
 		}
 	}
 	u.start = min(start, u.point)

@@ -153,9 +153,11 @@ func (l *Log) ResetWith(offset int64, seed Seed) error {
 	if err := l.writer.makeDir(); err != nil {
 		return l.wrote(err)
 	}
-	if err := l.plant(offset, seed); err != nil {
-		return err
-	}
+	return l.withSeed(offset, seed, func() error { return l.reset(offset, known) })
+}
+
+// reset implements ResetWith. change, mu and fmu are held.
+func (l *Log) reset(offset int64, known []producer.Producer) error {
 	l.tail.drop(false)
 	gen := l.store.gen
 	if len(l.store.segs) > 0 {
@@ -166,7 +168,6 @@ func (l *Log) ResetWith(offset int64, seed Seed) error {
 		seeded.Restore(known, nil)
 		l.replaceProducers(&seeded)
 		l.producersChanged()
-		l.dropSeeds(offset, seed)
 		l.dropReaches(math.MaxInt64)
 		l.store.st.Lock()
 		defer l.store.st.Unlock()
@@ -199,20 +200,18 @@ func (l *Log) AdvanceStart(offset int64) error {
 	if offset > hw {
 		return code.Errorf(code.OffsetOutOfRange, "cannot move the start of %s to %d, which is after its high watermark %d", l.name(), offset, hw)
 	}
+
 	old := segs.before(offset)
-
-	var seed Seed
-	var first int64
-	if len(old) > 0 && l.opts.Load().Tiered {
-		first = segs[len(old)].base
-		seed = l.SeedAt(first)
+	if len(old) == 0 {
+		return l.startAt(offset, nil)
 	}
-	if err := l.plant(first, seed); err != nil {
-		return err
-	}
+	first := segs[len(old)].base
+	return l.withSeed(first, l.SeedAt(first), func() error { return l.startAt(offset, old) })
+}
 
+// startAt implements AdvanceStart. old are the segments before offset. change is held.
+func (l *Log) startAt(offset int64, old segmentList) error {
 	return l.store.replace(old, nil, offset, 0, func() {
-		l.dropSeeds(first, seed)
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.store.st.Lock()

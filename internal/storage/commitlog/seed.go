@@ -13,10 +13,12 @@ import (
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
-// A Seed is the state of the idempotent producers at an offset. A tiered log lacks the batches before its first segment,
-// so it keeps their seed in a file, and recognizes a retry of one of them whenever its state is built again.
+// A Seed is the state of the idempotent producers at an offset. A log lacks the batches before its first segment, so it
+// keeps their seed in a file, and recognizes a retry of one of them whenever its state is built again. A copy of the log
+// begins with the seed at its start.
 //
-// A seed has no open transactions. Only stable records are uploaded, so these have ended, and their markers follow.
+// A seed has no open transactions. Their records before the offset are stable in the store, or deleted, so they hold back
+// no reader. A later record opens the transaction again.
 type Seed []byte
 
 const (
@@ -62,35 +64,50 @@ func (s Seed) producers() ([]producer.Producer, error) {
 
 func seedName(offset int64) string { return fmt.Sprintf("%020d%s", offset, seedExtension) }
 
-// plant stores a seed, if there is one, before the log begins at its offset. change is held.
-func (l *Log) plant(offset int64, seed Seed) error {
-	if len(seed) == 0 {
+// withSeed runs remove, which deletes the segments before offset, and leaves the log with a seed for that offset. The seed is
+// stored first, so that a crash finds one or the other. change is held.
+func (l *Log) withSeed(offset int64, seed Seed, remove func() error) error {
+	err := l.storeSeed(offset, seed)
+	full := errors.Is(err, disk.ErrFull)
+	if err != nil && !full {
+		return l.wrote(err)
+	}
+
+	if err := remove(); err != nil {
+		return err
+	}
+	l.dropSeeds(offset, seed)
+	if !full {
 		return nil
 	}
 
-	err := disk.PutFile(l.d.fs, l.path(seedName(offset)), seed, disk.File.Sync)
-	if errors.Is(err, disk.ErrFull) { // deleting segments is what makes room
+	// Deleting segments is what makes room, so it could not wait for the seed.
+	switch err := l.storeSeed(offset, seed); {
+	case errors.Is(err, disk.ErrFull):
 		l.dir().warnOfLostSeed(offset, err)
-		return nil
-	}
-	if err == nil {
-		err = l.store.syncNames()
-	}
-	if err != nil {
+	case err != nil:
 		return l.wrote(err)
 	}
 	return nil
 }
 
-// dropSeeds removes the seeds that a new one has replaced. One that stays does no harm, so errors are ignored.
-func (l *Log) dropSeeds(offset int64, seed Seed) {
+// storeSeed makes a seed durable, if there is one.
+func (l *Log) storeSeed(offset int64, seed Seed) error {
 	if len(seed) == 0 {
-		return
+		return nil
 	}
 
+	if err := disk.PutFile(l.d.fs, l.path(seedName(offset)), seed, disk.File.Sync); err != nil {
+		return err
+	}
+	return l.store.syncNames()
+}
+
+// dropSeeds removes all seeds except the given one, which may be empty. One that stays does no harm, so errors are ignored.
+func (l *Log) dropSeeds(offset int64, seed Seed) {
 	list, _ := l.d.fs.List(l.path(""))
 	for _, e := range list {
-		if strings.HasSuffix(e.Name(), seedExtension) && e.Name() != seedName(offset) {
+		if strings.HasSuffix(e.Name(), seedExtension) && (len(seed) == 0 || e.Name() != seedName(offset)) {
 			_ = l.d.fs.Remove(l.path(e.Name()))
 		}
 	}
@@ -114,6 +131,6 @@ func (p partitionDir) loadSeed(offset int64) ([]producer.Producer, error) {
 }
 
 func (p partitionDir) warnOfLostSeed(offset int64, err error) {
-	p.logger().Warn("the state of earlier producers is lost; a retry of an uploaded batch may be written twice",
+	p.logger().Warn("the state of earlier producers is lost; a retry of a batch that the log has deleted may be written twice",
 		"event", "producers_lost", "path", p.path(seedName(offset)), "err", err)
 }

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,8 +12,12 @@ import (
 
 // A producer writes once, and a busy one fills the later segments. Whichever way the state is built again after the
 // first segments are gone, the retry is recognized.
-func TestATieredLogRecognizesARetryOfABatchThatItHasDeleted(t *testing.T) {
-	o := Options{Tiered: true, SegmentBytes: 1000}
+func TestALogRecognizesARetryOfABatchThatItHasDeleted(t *testing.T) {
+	t.Run("tiered", func(t *testing.T) { retryDeletedBatch(t, Options{Tiered: true, SegmentBytes: 1000}) })
+	t.Run("local", func(t *testing.T) { retryDeletedBatch(t, Options{SegmentBytes: 1000}) })
+}
+
+func retryDeletedBatch(t *testing.T, o Options) {
 	id := ID{Topic: "t", TopicID: [16]byte{1}}
 	reopen := func(t *testing.T, f *disk.Mem) *Log {
 		f = f.Clone(1)
@@ -20,6 +25,12 @@ func TestATieredLogRecognizesARetryOfABatchThatItHasDeleted(t *testing.T) {
 			t.Fatal(err)
 		}
 		_ = f.Remove("data/" + recentFile)
+		files, _ := f.List("data/t-0")
+		for _, e := range files {
+			if strings.Contains(e.Name(), ".summary") { // they are not synced, so a power failure may take them
+				_ = f.Remove("data/t-0/" + e.Name())
+			}
+		}
 		l, err := openTestDir(t, f, "data", DirOptions{}).Open(id, o, nil)
 		if err != nil {
 			t.Fatal(err)
