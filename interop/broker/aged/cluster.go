@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -69,7 +70,7 @@ func (c *cluster) start(ctx context.Context, ids ...int) error {
 		if err := c.Launch(id, fmt.Sprint("GOMEMLIMIT=", memoryCap-memoryCap/4)); err != nil {
 			return err
 		}
-		c.meter.add(c.Nodes[id], c.adminURL(id))
+		c.meter.add(c.Nodes[id], func(ctx context.Context) ([]byte, error) { return c.adminPage(ctx, id, "/metrics") })
 	}
 
 	return c.awaitHealth(ctx)
@@ -77,7 +78,8 @@ func (c *cluster) start(ctx context.Context, ids ...int) error {
 
 func (c *cluster) configure(id int) error {
 	settings := append([]string{
-		fmt.Sprint("admin.listener=127.0.0.1:", c.Port+adminPorts+id),
+		fmt.Sprint("admin.listener=SASL_SSL://127.0.0.1:", c.Port+adminPorts+id),
+		"klamm.admin.open.pages=/livez,/readyz,/metrics",
 		"delegation.token.secret.key=" + c.AdminPassword(), // for klamm token list
 	}, nodeSettings...)
 	if id == serviceHost {
@@ -92,7 +94,7 @@ func (c *cluster) configure(id int) error {
 func (c *cluster) awaitHealth(ctx context.Context) error {
 	for id, node := range c.Nodes {
 		for {
-			_, err := rig.Get(ctx, http.DefaultClient, c.adminURL(id)+"/readyz")
+			_, err := c.adminPage(ctx, id, "/readyz")
 			if err == nil {
 				break
 			}
@@ -145,8 +147,20 @@ func (c *cluster) describeTopics(ctx context.Context) (kadm.TopicDetails, error)
 	return cl.Admin.ListTopics(ctx)
 }
 
-func (c *cluster) adminURL(id int) string {
-	return fmt.Sprint("http://127.0.0.1:", c.Port+adminPorts+id)
+// adminPage returns an open page of a node's admin listener.
+func (c *cluster) adminPage(ctx context.Context, id int, path string) ([]byte, error) {
+	return c.adminPageAs(ctx, nil, id, path)
+}
+
+// adminPageAs is adminPage with a login, unless the user is nil.
+func (c *cluster) adminPageAs(ctx context.Context, user *url.Userinfo, id int, path string) ([]byte, error) {
+	config, err := c.TLSConfig()
+	if err != nil {
+		return nil, err
+	}
+
+	page := url.URL{Scheme: "https", User: user, Host: fmt.Sprint("127.0.0.1:", c.Port+adminPorts+id), Path: path}
+	return rig.Get(ctx, &http.Client{Transport: &http.Transport{TLSClientConfig: config}}, page.String())
 }
 
 // serviceSettings returns the lines that start a service with some settings of its own.

@@ -6,13 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"strings"
 	"time"
 
 	"github.com/klamm/klamm/internal/testing/launcher"
-	"github.com/klamm/klamm/interop/internal/rig"
 )
 
 // sampleInterval is the pause between two readings of a process that is about to end.
@@ -53,15 +51,15 @@ type meter struct {
 
 // meteredNode is a process that runs.
 type meteredNode struct {
-	pid      int
-	adminURL string
+	pid     int
+	metrics func(context.Context) ([]byte, error)
 	// before is what it had done at begin.
 	before counts
 }
 
-// add meters a process that has just started.
-func (m *meter) add(p *launcher.Process, adminURL string) {
-	m.nodes[p] = &meteredNode{pid: p.Pid(), adminURL: adminURL}
+// add meters a process that has just started. metrics gets its page of metrics.
+func (m *meter) add(p *launcher.Process, metrics func(context.Context) ([]byte, error)) {
+	m.nodes[p] = &meteredNode{pid: p.Pid(), metrics: metrics}
 }
 
 // forget stops metering a process.
@@ -181,7 +179,7 @@ func (n *meteredNode) procField(file, label string) (value int64, err error) {
 
 // requests returns how many requests the node has handled, from clients and from other nodes.
 func (n *meteredNode) requests(ctx context.Context) (int64, error) {
-	page, err := rig.Get(ctx, http.DefaultClient, n.adminURL+"/metrics")
+	page, err := n.metrics(ctx)
 	if err != nil {
 		return 0, err
 	}

@@ -7,27 +7,26 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
+	"net/url"
 	"strconv"
-
-	"github.com/klamm/klamm/interop/internal/rig"
 )
 
 // scrape gets the pages of all admin listeners. Together, the metrics must describe the model.
 func (r *run) scrape(ctx context.Context) error {
 	c := r.production
+	admin := url.UserPassword("admin", c.AdminPassword())
 
 	var metrics, clients []byte
 	for _, id := range c.IDs() {
 		for _, path := range []string{"/metrics", "/metrics/detail"} {
-			page, err := rig.Get(ctx, http.DefaultClient, c.adminURL(id)+path)
+			page, err := c.adminPageAs(ctx, admin, id, path)
 			if err != nil {
 				return err
 			}
 			metrics = append(metrics, page...)
 		}
 
-		page, err := rig.Get(ctx, http.DefaultClient, c.adminURL(id)+"/clients")
+		page, err := c.adminPageAs(ctx, admin, id, "/clients")
 		if err != nil {
 			return err
 		}
