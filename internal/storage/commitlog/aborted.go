@@ -93,8 +93,8 @@ func (l *Log) eachAborted(from, to int64, class iosched.Class, restart func(), v
 // visitStored is eachAborted for the transactions before storedTo. It reports false if no later one can overlap.
 func (ss *segmentStore) visitStored(segs segmentList, txns *txnIndex, from, to int64, class iosched.Class,
 	visit func(producer.Aborted)) (more bool, err error) {
-	for i := max(0, segs.search(from)); i+1 < len(segs) && segs[i].base < txns.storedTo; i++ {
-		if segs[i].base-txns.longest >= to { // the transactions of this and all later segments began after to
+	for i := max(0, segs.search(from)); i+1 < len(segs) && segs[i].Base < txns.storedTo; i++ {
+		if segs[i].Base-txns.longest >= to { // the transactions of this and all later segments began after to
 			break
 		}
 
@@ -123,7 +123,7 @@ func (ss *segmentStore) abortedIn(segs segmentList, i int, longest int64, class 
 	}
 
 	ss.d.indexes.shrink()
-	end := segs[i+1].base
+	end := segs[i+1].Base
 	list, intact, err := ss.storedAborted(s, end)
 	if err == nil && !intact && !ss.d.hooks.summaryAsEmpty {
 		list, err = ss.findAborted(segs, i, end, longest, class)
@@ -152,7 +152,7 @@ func (ss *segmentStore) storedAborted(s *segment, end int64) ([]producer.Aborted
 	if head == nil {
 		return nil, false, err
 	}
-	return ss.dir().readAborted(name, head)
+	return ss.dir().summaries().ReadAborted(name, head)
 }
 
 // findAborted is abortedIn for a segment without a summary. It reads the segment up to offset end, and as many before it as a
@@ -160,7 +160,7 @@ func (ss *segmentStore) storedAborted(s *segment, end int64) ([]producer.Aborted
 //
 // Damage is an error here. It may have been a marker, and then readers would take the aborted records for committed ones.
 func (ss *segmentStore) findAborted(segs segmentList, i int, end, longest int64, class iosched.Class) ([]producer.Aborted, error) {
-	base := segs[i].base
+	base := segs[i].Base
 	first := max(0, segs.search(base-longest))
 
 	var list []producer.Aborted
@@ -188,7 +188,7 @@ func (ss *segmentStore) findAborted(segs segmentList, i int, end, longest int64,
 		return d
 	}
 
-	err := ss.replay(segs[first:], origin{offset: segs[first].base}, end, class, visit, damaged)
+	err := ss.replay(segs[first:], origin{offset: segs[first].Base}, end, class, visit, damaged)
 	return list, err
 }
 
@@ -203,10 +203,10 @@ func (l *Log) storeAborted() {
 
 	to := l.txns.storedTo
 	for i := max(0, ss.segs.search(to)); i+1 < len(ss.segs); i++ {
-		if ss.segs[i].summary != summaryPublished || ss.segs[i+1].base > ss.hw {
+		if ss.segs[i].summary != summaryPublished || ss.segs[i+1].Base > ss.hw {
 			break
 		}
-		to = ss.segs[i+1].base
+		to = ss.segs[i+1].Base
 	}
 
 	if len(producer.EndingIn(l.txns.aborted, 0, to)) >= l.d.opt.leastStored() {
@@ -223,19 +223,19 @@ func (l *Log) unstoreAborted(i int, to int64) (commit func(), err error) {
 	ss.st.Lock()
 	storedTo, longest := l.txns.storedTo, l.txns.longest
 	ss.st.Unlock()
-	if storedTo <= s.base {
+	if storedTo <= s.Base {
 		return func() {}, nil
 	}
 
 	// Without a summary, only the part that stays is read. A truncation is how a follower gets rid of damage.
-	list, intact, err := ss.storedAborted(s, ss.segs[i+1].base)
+	list, intact, err := ss.storedAborted(s, ss.segs[i+1].Base)
 	if err == nil && !intact {
 		list, err = ss.findAborted(ss.segs, i, to, longest, iosched.Foreground)
 	}
 
 	return func() {
 		l.txns.aborted = slices.Concat(producer.EndingIn(list, 0, storedTo), l.txns.aborted)
-		l.txns.storedTo = s.base
+		l.txns.storedTo = s.Base
 		l.txns.forgetBefore(ss.start)
 	}, err
 }

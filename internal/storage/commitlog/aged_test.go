@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
@@ -313,20 +314,20 @@ func TestFilesAreReplacedAsTheirNamesSay(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		var all []segmentID
+		var all []layout.SegmentID
 		for range 12 {
-			id := segmentID{base: r.Int64N(20), gen: r.Uint32N(5)}
+			id := layout.SegmentID{Base: r.Int64N(20), Gen: r.Uint32N(5)}
 			if r.IntN(2) == 0 {
-				id.until = id.base + 1 + r.Int64N(8)
+				id.Until = id.Base + 1 + r.Int64N(8)
 			}
-			if f, err := dir.d.fs.Create(dir.path(id.logName())); err == nil && f.Close() == nil {
+			if f, err := dir.d.fs.Create(dir.path(id.LogName())); err == nil && f.Close() == nil {
 				all = append(all, id)
 			}
 		}
 
 		have, err := dir.contents()
 		for _, id := range all {
-			want := slices.ContainsFunc(all, func(o segmentID) bool { return o.replaces(id) })
+			want := slices.ContainsFunc(all, func(o layout.SegmentID) bool { return o.Replaces(id) })
 			if err != nil || slices.Contains(have.replaced, segmentFile{id, 0}) != want {
 				t.Fatalf("seed %d: of %v, %v are replaced; %v", seed, all, have.replaced, err)
 			}
@@ -353,7 +354,7 @@ func TestSegmentsOfAnOlderReleaseGetSummariesWithoutBeingRead(t *testing.T) {
 	a.must(a.d.stop())
 	a.must(dropAmendments(a.mem))
 
-	a.restart(summaryExtension, producer.IdleExtension)
+	a.restart(layout.SummaryExtension, producer.IdleExtension)
 	a.checkpoint()
 	a.wantRead("the first checkpoint", agedSegment/4)
 
@@ -367,7 +368,7 @@ func TestAnOlderReleaseReadsTheLogIfTheJournalIsIncomplete(t *testing.T) {
 	a.must(a.d.stop())
 	a.must(dropAmendments(a.mem))
 
-	a.restart(summaryExtension, producer.IdleExtension)
+	a.restart(layout.SummaryExtension, producer.IdleExtension)
 	if a.d.clean {
 		t.Error("an older release would take the journal for complete")
 	}
@@ -377,14 +378,14 @@ func TestAnOlderReleaseReadsTheLogIfTheJournalIsIncomplete(t *testing.T) {
 func TestCacheFilesThatBelongToNothingAreRemoved(t *testing.T) {
 	a := agedHistory(t)
 	a.must(a.d.stop())
-	want := a.files(summaryExtension, producer.IdleExtension)
-	for _, name := range []string{segmentID{base: 5}.summaryName(), producer.IdleName(1 << 30)} {
+	want := a.files(layout.SummaryExtension, producer.IdleExtension)
+	for _, name := range []string{layout.SegmentID{Base: 5}.SummaryName(), producer.IdleName(1 << 30)} {
 		a.must(disk.PutFile(a.fs, a.l.path(name), []byte("x"), disk.File.Sync))
 	}
 
 	a.restart()
 	a.checkpoint()
-	if got := a.files(summaryExtension, producer.IdleExtension); !slices.Equal(got, want) {
+	if got := a.files(layout.SummaryExtension, producer.IdleExtension); !slices.Equal(got, want) {
 		t.Errorf("the files are %v, want %v", got, want)
 	}
 }
@@ -393,7 +394,7 @@ func TestLostCacheFilesAreBuiltAgain(t *testing.T) {
 	a := agedHistory(t)
 	a.must(a.d.stop())
 
-	a.restart(summaryExtension, producer.IdleExtension, ".index")
+	a.restart(layout.SummaryExtension, producer.IdleExtension, ".index")
 	a.wantHistory()
 	a.checkpoint()
 
@@ -458,7 +459,7 @@ func TestACheckpointCostsWhatHasChanged(t *testing.T) {
 		if round == 1 {
 			a.must(a.d.stop())
 			a.restart()
-			if n := a.fs.read[producer.IdleExtension] + a.fs.read[summaryExtension] + a.fs.read[".log"]; n > 0 {
+			if n := a.fs.read[producer.IdleExtension] + a.fs.read[layout.SummaryExtension] + a.fs.read[".log"]; n > 0 {
 				t.Errorf("a clean start read %d bytes of the partition", n)
 			}
 		}
@@ -647,7 +648,7 @@ func (a *agedLog) restartAtRandom(r *rand.Rand) {
 	if r.IntN(5) == 0 {
 		a.must(dropAmendments(a.mem))
 	}
-	for _, name := range a.files(journalFile, recentFile, summaryExtension, producer.IdleExtension, ".index") {
+	for _, name := range a.files(journalFile, recentFile, layout.SummaryExtension, producer.IdleExtension, ".index") {
 		if r.IntN(8) == 0 {
 			a.must(a.fs.Remove(name))
 		}

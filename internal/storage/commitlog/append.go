@@ -303,14 +303,14 @@ func (a *appending) write() error {
 	l.store.eps = l.store.eps.Note(a.epoch, a.from)
 	l.store.publish(s, a.sc.pieces, a.now, a.next)
 	l.txns.update(&l.prod)
-	if s.indexFile.known && s.size-int64(s.indexFile.last) >= unsavedAtAppend*minIndexInterval {
+	if s.indexFile.Known && s.size-int64(s.indexFile.Last) >= unsavedAtAppend*minIndexInterval {
 		a.unsaved = s
 	}
 	// The next append must not touch pages that are being written.
 	l.writer.queueDirty(s, s.size-s.size%writebackStep, dirtyLimit(a.o))
 	l.store.st.Unlock()
 	if shared {
-		a.sc.head = appendSharedHead(a.sc.head[:0], l.id, s.segmentID, pos, point, a.next)
+		a.sc.head = appendSharedHead(a.sc.head[:0], l.id, s.SegmentID, pos, point, a.next)
 		l.flusher.share(a.sc.head, a.sc.pieces, a.bytes, a.next)
 	}
 	for i, e := range a.sc.run {

@@ -35,7 +35,7 @@ type cleaning struct {
 // run reads the keys of the dirty segments, and then rewrites the segments up to the last key that it had room for.
 func (c *cleaning) run() error {
 	err := c.indexKeys()
-	for i := 0; err == nil && i < len(c.segs) && c.segs[i].base < c.indexed; {
+	for i := 0; err == nil && i < len(c.segs) && c.segs[i].Base < c.indexed; {
 		n := c.group(i)
 		err = c.rewrite(i, n)
 		i = n
@@ -71,7 +71,7 @@ func (c *cleaning) each(s *segment, from, end int64, f func(b record.Batch, last
 		return err
 	}
 	defer h.release()
-	if from > s.base {
+	if from > s.Base {
 		_ = c.store.needIndex(s, h, from, iosched.Bulk) // without it, the walk begins earlier
 	}
 	w := c.store.walkFrom(s, h, from, c.step)
@@ -127,7 +127,7 @@ func (c *cleaning) rest(n int64) error {
 // group returns the end of the segments from i on that fit into one.
 func (c *cleaning) group(i int) (n int) {
 	size := c.segs[i].size
-	for n = i + 1; n < len(c.segs) && c.segs[n].base < c.indexed && c.next(n)-c.segs[i].base <= math.MaxInt32; n++ {
+	for n = i + 1; n < len(c.segs) && c.segs[n].Base < c.indexed && c.next(n)-c.segs[i].Base <= math.MaxInt32; n++ {
 		if size += c.segs[n].size; size > c.o.SegmentBytes {
 			break
 		}
@@ -142,7 +142,7 @@ var errNoSpace = fmt.Errorf("%w: cleaning needs room for a copy of a segment", d
 // touched.
 func (c *cleaning) rewrite(i, n int) error {
 	old, until := c.segs[i:n], c.next(n-1)
-	last := n == len(c.segs) || c.segs[n].base >= c.indexed
+	last := n == len(c.segs) || c.segs[n].Base >= c.indexed
 	size := int64(0)
 	for _, s := range old {
 		size += s.size
@@ -159,7 +159,7 @@ func (c *cleaning) rewrite(i, n int) error {
 	}
 	c.gone, c.purged, c.pinned = c.gone[:0], 0, c.compactor.pinned()
 	for k, s := range old {
-		err := c.each(s, s.base, c.next(i+k), func(b record.Batch, end bool) (bool, error) {
+		err := c.each(s, s.Base, c.next(i+k), func(b record.Batch, end bool) (bool, error) {
 			left, err := c.filter(b, last && end && k+1 == len(old))
 			if err == nil {
 				err = out.add(b, left)
@@ -194,7 +194,7 @@ type copyOf struct {
 	pos      int64 // of buf in the file
 }
 
-func (o *copyOf) name() string { return o.c.dir.path(o.with.logName() + ".tmp") }
+func (o *copyOf) name() string { return o.c.dir.path(o.with.LogName() + ".tmp") }
 
 func (o *copyOf) create() (err error) {
 	fsys := o.c.dir.d.fs
@@ -247,7 +247,7 @@ func (o *copyOf) begin() error {
 		n := min(int64(o.c.step), o.with.size-o.pos)
 		o.buf = slices.Grow(o.buf[:0], int(n))[:n]
 		cold.load(h.f, o.pos, o.pos+n, o.with.size)
-		if o.buf, err = pread(h.f, o.pos, o.buf); err != nil {
+		if o.buf, err = disk.ReadFull(h.f, o.pos, o.buf); err != nil {
 			return err
 		}
 		if err := o.write(); err != nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/indexfile"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
@@ -49,10 +50,10 @@ type cleanable struct {
 // choose adds the sealed segments that end at or before offset stable and are old enough at now, in ms.
 func (c *cleanable) choose(segs segmentList, stable int64, o *Options, now int64) {
 	for i, s := range segs {
-		if i+1 == len(segs) || segs[i+1].base > stable {
+		if i+1 == len(segs) || segs[i+1].Base > stable {
 			break
 		}
-		next := segs[i+1].base
+		next := segs[i+1].Base
 		if next <= c.from {
 			c.clean += s.size
 		} else {
@@ -157,7 +158,7 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 	o := l.opts.Load()
 
 	// An aborted record must not replace a committed one, and a committed one must not be removed as aborted.
-	if d := l.Undecided(c.segs[0].base, c.to); d != nil {
+	if d := l.Undecided(c.segs[0].Base, c.to); d != nil {
 		return nil, d
 	}
 
@@ -165,7 +166,7 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 	if err != nil {
 		return nil, err
 	}
-	aborted, err := l.abortedOverlapping(c.segs[0].base, c.to, iosched.Bulk)
+	aborted, err := l.abortedOverlapping(c.segs[0].Base, c.to, iosched.Bulk)
 	if err != nil {
 		return nil, err
 	}
@@ -176,7 +177,7 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 			codecs: l.codecs(), limit: record.OutputLimit(o.MaxMessageBytes), now: l.Now().UnixMilli(),
 			retention: o.DeleteRetentionMs, first: c.from, indexed: c.from, keys: newOffsetMap(memory.keys, memory.load, c.to-c.from),
 			deletedAt: o.DeletedAt, away: o.AwayMs,
-			producers: lastBatches(known), aborted: byProducer(aborted), open: map[int64]bool{}, end: c.segs[0].base,
+			producers: lastBatches(known), aborted: byProducer(aborted), open: map[int64]bool{}, end: c.segs[0].Base,
 		},
 		store:     &l.store,
 		compactor: &l.compactor,
@@ -200,7 +201,7 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 // after the last tombstone or marker that it lacks. If the log has changed there since the cleaning began, the error is errDropped.
 // So it is if the log has become a standby, and the cleaning has used records up to an offset, reach, that is no longer final.
 func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []int64, purged, reach int64) error {
-	aborted, err := l.abortedBetween(with.base, with.until, iosched.Bulk)
+	aborted, err := l.abortedBetween(with.Base, with.Until, iosched.Bulk)
 	if err != nil {
 		return err
 	}
@@ -229,16 +230,16 @@ func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []
 		l.store.st.Lock()
 		defer l.store.st.Unlock()
 		l.store.segs = l.store.segs.replace(old, with)
-		l.d.indexes.grow(cap(with.index), indexEntrySize)
+		l.d.indexes.grow(cap(with.index), indexfile.EntrySize)
 		l.store.stale = true
 		l.reader.hints = nil
-		l.store.gen = max(l.store.gen, with.gen)
+		l.store.gen = max(l.store.gen, with.Gen)
 		l.compactor.cleaned.purges.purged(purged)
 		l.store.keepDamage()
 		l.txns.aborted = withoutMarkers(l.txns.aborted, gone)
 	})
 	if err == nil {
-		l.tail.forgetBefore(with.until)
+		l.tail.forgetBefore(with.Until)
 		l.d.checkpoint(l) // until then, a start after a crash has to look at the summaries
 	}
 	return err

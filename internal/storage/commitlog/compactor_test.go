@@ -233,7 +233,7 @@ func (c *compactor) clean(t testing.TB, keys int) {
 	}
 	until := what.to
 	for i, s := range what.segs {
-		if s.base < done.To {
+		if s.Base < done.To {
 			until = what.next(i)
 		}
 	}

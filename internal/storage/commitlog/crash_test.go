@@ -508,14 +508,14 @@ func (c *crasher) clean() error {
 	if err == nil {
 		err = w.indexKeys()
 	}
-	for i := 0; err == nil && i < len(w.segs) && w.segs[i].base < w.indexed; {
+	for i := 0; err == nil && i < len(w.segs) && w.segs[i].Base < w.indexed; {
 		n := w.group(i)
 		expect := w.compaction
 		expect.open = maps.Clone(w.open)
 		expect.builder, expect.pinned = record.Builder{}, c.l.compactor.pinned()
 
 		// The model has no batches before the log's start, but the segment does, and a marker stays for their transaction.
-		err = w.each(w.segs[i], w.segs[i].base, w.next(i), func(b record.Batch, _ bool) (more bool, err error) {
+		err = w.each(w.segs[i], w.segs[i].Base, w.next(i), func(b record.Batch, _ bool) (more bool, err error) {
 			if b.NextOffset() > c.m.start {
 				return false, nil
 			}
@@ -528,10 +528,10 @@ func (c *crasher) clean() error {
 
 		for k := range c.m.batches {
 			b := &c.m.batches[k]
-			if b.base < w.segs[i].base || b.base >= w.next(n-1) {
+			if b.base < w.segs[i].Base || b.base >= w.next(n-1) {
 				continue
 			}
-			last := (n == len(w.segs) || w.segs[n].base >= w.indexed) && (k+1 == len(c.m.batches) || c.m.batches[k+1].base >= w.next(n-1))
+			last := (n == len(w.segs) || w.segs[n].Base >= w.indexed) && (k+1 == len(c.m.batches) || c.m.batches[k+1].base >= w.next(n-1))
 			left, err := expect.filter(b.b, last)
 			if err != nil {
 				return err
@@ -725,7 +725,7 @@ func (c *crasher) damage(m *disk.Mem) error {
 		if e.end <= recoveryPoint(m, dir) {
 			return nil
 		}
-		name, pos = "data/"+dir+"/"+e.logName(), e.pos+c.rng.Int64N(int64(e.batches.Len())-e.head)
+		name, pos = "data/"+dir+"/"+e.LogName(), e.pos+c.rng.Int64N(int64(e.batches.Len())-e.head)
 	}
 	f, err := m.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog/framing"
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
@@ -52,7 +53,7 @@ func cacheFiles(m *disk.Mem) (names []string) {
 	dir := path.Join("data", crashID.Dir())
 	list, _ := m.List(dir)
 	for _, e := range list {
-		if ext := path.Ext(e.Name()); ext == ".index" || ext == summaryExtension || ext == producer.IdleExtension {
+		if ext := path.Ext(e.Name()); ext == ".index" || ext == layout.SummaryExtension || ext == producer.IdleExtension {
 			names = append(names, path.Join(dir, e.Name()))
 		}
 	}
@@ -215,7 +216,7 @@ func compareRetries(l *Log) error {
 		if err := l.Append([]*Entry{e}, l.LastEpoch(), time.UnixMilli(0)); err != nil {
 			return err
 		}
-		cleaned := l.compactor.cleaned.at != 0 || slices.ContainsFunc(l.store.segs, func(s *segment) bool { return s.until > 0 })
+		cleaned := l.compactor.cleaned.at != 0 || slices.ContainsFunc(l.store.segs, func(s *segment) bool { return s.Until > 0 })
 		if l.Bounds().End != end || e.Duplicate && e.LastOffset != b.LastOffset() || !e.Duplicate && !cleaned {
 			return fmt.Errorf("the retry of the batch at offset %d of producer %d: %+v", b.BaseOffset(), id, e.Err)
 		}

@@ -3,13 +3,13 @@ package commitlog
 import (
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"slices"
 
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/framing"
 )
 
 // Damage is a part of a log whose records cannot be read. Read returns it as its error, a
@@ -116,7 +116,7 @@ func (ss *segmentStore) damaged(s *segment, w *walker, reason error) (*Damage, e
 			return d, nil
 		}
 	}
-	d := &Damage{From: w.off, To: ss.segs.endOf(i, ss.end), Path: ss.path(s.logName()), Position: w.pos, reason: reason, seg: s}
+	d := &Damage{From: w.off, To: ss.segs.endOf(i, ss.end), Path: ss.path(s.LogName()), Position: w.pos, reason: reason, seg: s}
 	v := ss.d.walk(w.f, w.pos, w.off, s.size, 64<<10)
 	ss.st.Unlock()
 	defer v.close()
@@ -231,12 +231,12 @@ func (w *walker) interrupted(written int64) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	sum := crc32.Checksum(b[record.HeaderSize-40:], castagnoli)
+	sum := framing.Checksum(b[record.HeaderSize-40:])
 	for n := len(b); n < len(b)+16 && n != size; n++ {
 		if sum == want {
 			return false, nil
 		}
-		sum = crc32.Update(sum, castagnoli, []byte{0})
+		sum = framing.UpdateChecksum(sum, []byte{0})
 	}
 	return true, nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
+	"github.com/klamm/klamm/internal/storage/commitlog/summaryfile"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/storage/iosched"
 	"github.com/klamm/klamm/internal/storage/wal"
@@ -93,7 +94,7 @@ type DirOptions struct {
 	recent int64
 
 	indexInterval int64 // replaces Options.IndexIntervalBytes, and may be smaller than minIndexInterval
-	sample        int64 // see partitionDir.sample; 0 means sampleBytes
+	sample        int64 // see summaryfile.Files; 0 means the default
 
 	prefill prefillPolicy // the zero value means defaultPrefill
 }
@@ -293,7 +294,7 @@ func (o DirOptions) normal() DirOptions {
 	def(&o.CheckpointBytes, 64<<20)
 	def(&o.BallastBytes, 4<<20)
 	def(&o.ReserveBytes, 1<<20)
-	def(&o.sample, sampleBytes)
+	def(&o.sample, summaryfile.DefaultSampleBytes)
 	def(&o.hot, 16<<10)
 	if o.small == 0 {
 		o.small = maxSmall

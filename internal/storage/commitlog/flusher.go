@@ -161,12 +161,12 @@ func (lf *logFlusher) syncSegments(until *syncPoint) (int64, error) {
 		return lf.noteFlushed(end), nil
 	}
 	for i, s := range segs {
-		if partly && s.base > until.last.base {
+		if partly && s.Base > until.last.Base {
 			break
 		}
 
 		lf.store.st.Lock()
-		lf.settled = s.base // the earlier ones were sealed before they were synced
+		lf.settled = s.Base // the earlier ones were sealed before they were synced
 		size, synced, named := s.size, s.synced, s.dirSynced
 		dirty := size - s.clean()
 		lf.store.st.Unlock()
@@ -209,7 +209,7 @@ func (lf *logFlusher) syncSegments(until *syncPoint) (int64, error) {
 			}
 			if err != nil {
 				return -1, lf.d.fail(fmt.Errorf("fsync %s: %w; some of what was written is lost, "+
-					"so check the disk before you restart the broker", lf.path(s.logName()), err))
+					"so check the disk before you restart the broker", lf.path(s.LogName()), err))
 			}
 			lf.d.metrics.flushed(time.Since(began))
 			lf.d.noteProgress(size - synced)

@@ -3,7 +3,6 @@ package commitlog
 import (
 	"bytes"
 	"encoding/binary"
-	"reflect"
 	"testing"
 
 	"github.com/klamm/klamm/internal/storage/commitlog/framing"
@@ -17,7 +16,7 @@ import (
 func FuzzJournal(f *testing.F) {
 	u := &unit{id: ID{Topic: "t", Partition: 3}, start: 1, hw: 2, point: 9,
 		segs: []layout.Segment{{Size: 100, MaxTime: 1, MaxTimeOffset: 2, FirstTime: 1, Appended: 2}},
-		eps:  leaderepoch.History{{1, 2}}, prod: []producer.Producer{{ID: 4, N: 1, TxnStart: -1, LastMarker: -1, Coordinator: -1}}, ended: []producer.Ended{{1, 2}}}
+		eps:  leaderepoch.History{{Epoch: 1, Start: 2}}, prod: []producer.Producer{{ID: 4, N: 1, TxnStart: -1, LastMarker: -1, Coordinator: -1}}, ended: []producer.Ended{{Start: 1, Marker: 2}}}
 	whole := new(journal).appendHead(nil)
 	whole = framing.Append(whole, frameGroup, func(b []byte) []byte {
 		return framing.Append(b, frameUnit, func(b []byte) []byte { return appendUnit(b, u) })
@@ -51,23 +50,6 @@ func FuzzJournal(f *testing.F) {
 		})
 		if _, err := loadJournal(framed); err != nil {
 			t.Fatal(err)
-		}
-	})
-}
-
-func FuzzIndex(f *testing.F) {
-	first := appendIndexBlock(nil, 5, 0, 77, []indexEntry{{1, 20000, 5}, {7, 50000, 9}})
-	second := appendIndexBlock(first, 5, binary.BigEndian.Uint32(first[len(first)-4:]), 78, []indexEntry{{9, 70000, 9}})
-	mutate.Add(f, 100, second, int64(5), int64(1<<20))
-	f.Fuzz(func(t *testing.T, b []byte, base, size int64) {
-		index, blocks := parseIndex(b, base, size)
-		for i, e := range index {
-			if int64(e.pos) >= size || i > 0 && e.pos <= index[i-1].pos {
-				t.Fatalf("%+v", index)
-			}
-		}
-		if n := len(blocks); n > 0 && (blocks[n-1].entries != len(index) || blocks[n-1].file.size > int64(len(b))) {
-			t.Fatalf("%d entries in %+v", len(index), blocks)
 		}
 	})
 }
@@ -123,7 +105,7 @@ func FuzzCommitSlots(f *testing.F) {
 }
 
 func FuzzSharedEntry(f *testing.F) {
-	head := appendSharedHead(nil, ID{Topic: "t", Partition: 3}, segmentID{base: 5, gen: 1}, 100, 7, 9)
+	head := appendSharedHead(nil, ID{Topic: "t", Partition: 3}, layout.SegmentID{Base: 5, Gen: 1}, 100, 7, 9)
 	mutate.Add(f, 200, append(head, batch(f, plain(), 1, 2, 10)...))
 
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -175,28 +157,6 @@ func FuzzRecovery(f *testing.F) {
 		}
 		if after, _ := readAround(t, l); len(after) != len(before)+1 {
 			t.Fatal(before, after)
-		}
-	})
-}
-
-func FuzzSummary(f *testing.F) {
-	state := appendSnapshot(nil, snapshot{prod: []producer.Producer{{ID: 4, N: 1}}, idle: []producer.IdleRef{{ID: 3, Size: 90}}, ended: []producer.Ended{{1, 2}}})
-	file := appendSummary(nil, summary{end: 9, eps: leaderepoch.History{{1, 2}}}, []producer.Aborted{{4, 1, 2, 3}}, state)
-	head, _ := framing.Next(file)
-	mutate.Add(f, 100, head[1:])
-	mutate.Add(f, 100, state)
-	mutate.Add(f, 100, producer.AppendList(nil, []producer.Producer{{ID: 4, N: 2}}))
-
-	f.Fuzz(func(t *testing.T, b []byte) {
-		framed := framing.Append(nil, summaryVersion, func(c []byte) []byte { return append(c, b...) })
-		if s := parseSummary(framed); s != nil && (s.snapshot.pos < s.aborted.pos || !s.eps.Sorted() || s.Size < 0) {
-			t.Fatalf("%+v", s)
-		}
-		if list, n := producer.ParseIdleBlock(framed); n > 0 && (n != len(framed) || len(list) > len(b)) {
-			t.Fatalf("%d producers in %d of %d bytes", len(list), n, len(framed))
-		}
-		if s := parseSnapshot(b); s != nil && !reflect.DeepEqual(parseSnapshot(appendSnapshot(nil, *s)), s) {
-			t.Fatalf("%+v is not what it encodes to", s)
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/indexfile"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
@@ -47,14 +48,14 @@ func (ss *segmentStore) loadIndex(s *segment, h *handle, class iosched.Class) er
 	inMemory, complete := s.index, s.indexed
 	ss.st.Unlock()
 
-	index, file, err := ss.dir().readIndex(s.segmentID, h.f, size)
+	index, file, err := ss.dir().indexes().Read(s.SegmentID, h.f, size)
 	if err != nil {
 		return err
 	}
 
 	until := size
 	if len(inMemory) > 0 {
-		until = int64(inMemory[0].pos)
+		until = int64(inMemory[0].Pos)
 	}
 	if complete {
 		index = nil
@@ -70,7 +71,7 @@ func (ss *segmentStore) loadIndex(s *segment, h *handle, class iosched.Class) er
 
 	// Appends and evictions may have changed both ends of s.index meanwhile.
 	index = continueIndex(continueIndex(index, inMemory), s.index)
-	ss.d.indexes.grow(cap(index)-cap(s.index), indexEntrySize)
+	ss.d.indexes.grow(cap(index)-cap(s.index), indexfile.EntrySize)
 	s.index, s.indexed = index, true
 	s.used = ss.d.indexes.round.Load()
 	if s.indexFile == before {
@@ -81,19 +82,19 @@ func (ss *segmentStore) loadIndex(s *segment, h *handle, class iosched.Class) er
 
 // walkIndex adds the entries for the batches between the last entry of index and the position until.
 func (ss *segmentStore) walkIndex(
-	s *segment, h *handle, index []indexEntry, until, size int64, class iosched.Class,
-) ([]indexEntry, error) {
-	probe := newSegment(s.segmentID)
+	s *segment, h *handle, index []indexfile.Entry, until, size int64, class iosched.Class,
+) ([]indexfile.Entry, error) {
+	probe := newSegment(s.SegmentID)
 	probe.index, probe.indexed = index, true
 
-	from := indexEntry{time: -1}
+	from := indexfile.Entry{Time: -1}
 	if n := len(index); n > 0 {
 		from = index[n-1]
 	}
-	probe.greatest.time = from.time
+	probe.greatest.time = from.Time
 
 	interval := ss.d.indexInterval(ss.opts.Load())
-	w := ss.walk(s, h, int64(from.pos), s.base+int64(from.rel), size, minIndexInterval)
+	w := ss.walk(s, h, int64(from.Pos), s.Base+int64(from.Rel), size, minIndexInterval)
 	w.cold = ss.d.coldReads(class)
 	defer w.close()
 
@@ -119,9 +120,9 @@ func (ss *segmentStore) walkIndex(
 }
 
 // continueIndex appends the later entries that follow the last entry of index.
-func continueIndex(index, later []indexEntry) []indexEntry {
+func continueIndex(index, later []indexfile.Entry) []indexfile.Entry {
 	if n := len(index); n > 0 {
-		later = entriesAfter(later, index[n-1].pos)
+		later = entriesAfter(later, index[n-1].Pos)
 	}
 	return append(index, later...)
 }
@@ -136,7 +137,7 @@ func (ss *segmentStore) saveIndexes(least int) {
 			continue
 		}
 		due = append(due, s)
-		if !s.indexFile.known {
+		if !s.indexFile.Known {
 			unknown = append(unknown, s)
 		}
 	}
@@ -165,7 +166,7 @@ func (ss *segmentStore) saveIndex(s *segment) {
 
 	ss.st.Lock()
 	file, entries := s.indexFile, s.unsavedIndex()
-	wanted := file.known && len(entries) > 0 && !ss.deleted() && ss.segs.has(s)
+	wanted := file.Known && len(entries) > 0 && !ss.deleted() && ss.segs.has(s)
 	ss.st.Unlock()
 	if !wanted {
 		return
@@ -176,7 +177,7 @@ func (ss *segmentStore) saveIndex(s *segment) {
 		return
 	}
 	defer h.release()
-	extended, err := ss.dir().extendIndex(s.segmentID, h.f, file, entries)
+	extended, err := ss.dir().indexes().Extend(s.SegmentID, h.f, file, entries)
 
 	ss.st.Lock()
 	defer ss.st.Unlock()
@@ -188,7 +189,7 @@ func (ss *segmentStore) saveIndex(s *segment) {
 // greatestBefore returns the greatest timestamp of a segment's batches that begin before offset limit. It reads the batches
 // after at most two entries of the index.
 func (ss *segmentStore) greatestBefore(s *segment, h *handle, limit int64, class iosched.Class) (stamp, error) {
-	if err := ss.needIndex(s, h, s.base, class); err != nil {
+	if err := ss.needIndex(s, h, s.Base, class); err != nil {
 		return stamp{}, err
 	}
 
@@ -199,24 +200,24 @@ func (ss *segmentStore) greatestBefore(s *segment, h *handle, limit int64, class
 	}
 	ss.st.Unlock()
 
-	offsetOf := func(i int) int64 { return s.base + int64(index[i].rel) }
+	offsetOf := func(i int) int64 { return s.Base + int64(index[i].Rel) }
 	n := 0
 	for n < len(index) && offsetOf(n) < limit {
 		n++
 	}
 	if n == 0 {
-		return ss.greatestBetween(s, h, s.base, limit, class)
+		return ss.greatestBetween(s, h, s.Base, limit, class)
 	}
 
 	last, err := ss.greatestBetween(s, h, offsetOf(n-1), limit, class)
-	earlier := index[n-1].time
+	earlier := index[n-1].Time
 	if err != nil || last.time > earlier || earlier < 0 {
 		return last, err
 	}
 
 	// The batch with that timestamp is just before the first entry that knows of it.
-	i := slices.IndexFunc(index, func(e indexEntry) bool { return e.time == earlier })
-	from := s.base
+	i := slices.IndexFunc(index, func(e indexfile.Entry) bool { return e.Time == earlier })
+	from := s.Base
 	if i > 0 {
 		from = offsetOf(i - 1)
 	}

@@ -232,7 +232,7 @@ func (l *Log) Segments() []SegmentInfo {
 	defer l.store.st.Unlock()
 	out := make([]SegmentInfo, len(l.store.segs))
 	for i, s := range l.store.segs {
-		out[i] = SegmentInfo{s.base, l.store.segs.endOf(i, l.store.end), s.size, s.greatest.time, l.path(s.logName())}
+		out[i] = SegmentInfo{s.Base, l.store.segs.endOf(i, l.store.end), s.size, s.greatest.time, l.path(s.LogName())}
 	}
 	return out
 }

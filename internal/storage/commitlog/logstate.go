@@ -56,7 +56,7 @@ func (ls *logState) restore(u *unit, prod *producer.Table, dir partitionDir) {
 		if d.tail {
 			d.undecided = undecidedBefore(u.bad, d.From)
 		}
-		if i := slices.IndexFunc(ls.segs, func(s *segment) bool { return s.logName() == b.file }); i >= 0 {
+		if i := slices.IndexFunc(ls.segs, func(s *segment) bool { return s.LogName() == b.file }); i >= 0 {
 			d.seg = ls.segs[i]
 		}
 		bad = append(bad, d)
@@ -69,7 +69,7 @@ func (ls *segmentState) replaceDamage(list []*Damage) {
 	ls.damage = list
 	for _, d := range list {
 		for i, s := range slices.Backward(ls.segs) {
-			if s.base <= d.From {
+			if s.Base <= d.From {
 				ls.segs[i].full = ls.segs[i].full || d.tail
 				break
 			}

@@ -116,7 +116,7 @@ type Options struct {
 const (
 	defaultSegmentBytes = 1 << 30
 	maxSegmentBytes     = layout.MaxSegmentBytes
-	minIndexInterval    = 16 << 10
+	minIndexInterval    = layout.MinIndexInterval
 )
 
 // DefaultOptions returns the options of a topic without configuration in Kafka 4.4, for a

@@ -12,8 +12,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/indexfile"
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
+	"github.com/klamm/klamm/internal/storage/commitlog/summaryfile"
 )
 
 // partitionDir is the directory of one partition: the operations on its files that need none of the log's state. It takes no lock.
@@ -25,6 +27,17 @@ type partitionDir struct {
 func (p partitionDir) path(name string) string { return p.layout().Path(name) }
 
 func (p partitionDir) layout() layout.Dir { return layout.Dir{FS: p.d.fs, Root: p.d.path, ID: p.id} }
+
+// indexes returns the place of the log's index files.
+func (p partitionDir) indexes() indexfile.Files {
+	return indexfile.Files{Dir: p.layout(), StaleBug: p.d.hooks.staleIndex}
+}
+
+// summaries returns the place of the log's summaries.
+func (p partitionDir) summaries() summaryfile.Files {
+	bugs := summaryfile.Bugs{Stale: p.d.hooks.staleSummary, UncheckedPart: p.d.hooks.uncheckedPart}
+	return summaryfile.Files{Dir: p.layout(), SampleBytes: p.d.opt.sample, Bugs: bugs}
+}
 
 // idleFiles returns the place of the log's idle producers.
 func (p partitionDir) idleFiles() producer.Files {
@@ -48,7 +61,7 @@ func (p partitionDir) contents() (c contents, err error) {
 		c.seeded = c.seeded || strings.HasSuffix(name, seedExtension)
 		if strings.HasSuffix(name, ".deleted") || strings.HasSuffix(name, ".tmp") {
 			c.rubbish = append(c.rubbish, name)
-		} else if id, ok := parseSegment(name); ok {
+		} else if id, ok := layout.ParseSegment(name); ok {
 			info, err := e.Info()
 			if err != nil {
 				return c, err
@@ -56,28 +69,28 @@ func (p partitionDir) contents() (c contents, err error) {
 			all = append(all, segmentFile{id, info.Size()})
 		}
 	}
-	c.mark, c.marked = findMark(list)
+	c.mark, c.marked = layout.FindStartMark(list)
 	if p.d.hooks.noGenerations {
-		c.mark.since = 0
+		c.mark.Since = 0
 	}
 
 	// In this order, a file comes after all that can replace it. Few of those reach any one offset: the newest without an end,
 	// and what cleaners have written.
-	slices.SortFunc(all, func(a, b segmentFile) int { return cmp.Or(cmp.Compare(a.base, b.base), cmp.Compare(b.gen, a.gen)) })
-	var reaching []segmentID
+	slices.SortFunc(all, func(a, b segmentFile) int { return cmp.Or(cmp.Compare(a.Base, b.Base), cmp.Compare(b.Gen, a.Gen)) })
+	var reaching []layout.SegmentID
 	for _, f := range all {
-		replaced := slices.ContainsFunc(reaching, func(o segmentID) bool { return o.replaces(f.segmentID) })
-		if f.gen < c.mark.since || replaced && !p.d.hooks.noGenerations {
+		replaced := slices.ContainsFunc(reaching, func(o layout.SegmentID) bool { return o.Replaces(f.SegmentID) })
+		if f.Gen < c.mark.Since || replaced && !p.d.hooks.noGenerations {
 			c.replaced = append(c.replaced, f)
 		} else {
 			c.segments = append(c.segments, f)
 		}
 
-		reaching = slices.DeleteFunc(reaching, func(o segmentID) bool {
-			return o.until > 0 && o.until <= f.base || f.until == 0 && o.gen <= f.gen
+		reaching = slices.DeleteFunc(reaching, func(o layout.SegmentID) bool {
+			return o.Until > 0 && o.Until <= f.Base || f.Until == 0 && o.Gen <= f.Gen
 		})
-		if !slices.ContainsFunc(reaching, func(o segmentID) bool { return o.until == 0 && o.gen >= f.gen }) {
-			reaching = append(reaching, f.segmentID)
+		if !slices.ContainsFunc(reaching, func(o layout.SegmentID) bool { return o.Until == 0 && o.Gen >= f.Gen }) {
+			reaching = append(reaching, f.SegmentID)
 		}
 	}
 	return c, nil
@@ -90,15 +103,15 @@ func (p partitionDir) putMark(start int64, since uint32) error {
 	if err != nil {
 		return err
 	}
-	old, ok := findMark(list)
-	m := startMark{start, max(old.since, since), p.id.TopicID}
+	old, ok := layout.FindStartMark(list)
+	m := layout.StartMark{Start: start, Since: max(old.Since, since), Topic: p.id.TopicID}
 	switch {
 	case ok && old == m:
 		return nil
 	case ok:
-		return p.d.fs.Rename(p.path(old.name()), p.path(m.name()))
+		return p.d.fs.Rename(p.path(old.Name()), p.path(m.Name()))
 	}
-	f, err := p.d.fs.Create(p.path(m.name()))
+	f, err := p.d.fs.Create(p.path(m.Name()))
 	if err != nil {
 		return err
 	}
@@ -106,8 +119,8 @@ func (p partitionDir) putMark(start int64, since uint32) error {
 }
 
 // create creates the file of a segment, under its name with ext added.
-func (p partitionDir) create(id segmentID, ext string, o *Options) (*segment, error) {
-	f, err := p.d.fs.Create(p.path(id.logName() + ext))
+func (p partitionDir) create(id layout.SegmentID, ext string, o *Options) (*segment, error) {
+	f, err := p.d.fs.Create(p.path(id.LogName() + ext))
 	if err != nil {
 		return nil, err
 	}
@@ -130,8 +143,8 @@ func (p partitionDir) create(id segmentID, ext string, o *Options) (*segment, er
 }
 
 // removeFiles removes the files of a segment, if they exist.
-func (p partitionDir) removeFiles(id segmentID) error {
-	return p.remove(append(id.cacheNames(), id.logName()))
+func (p partitionDir) removeFiles(id layout.SegmentID) error {
+	return p.remove(append(id.CacheNames(), id.LogName()))
 }
 
 // remove removes those of the files that exist.
@@ -146,10 +159,10 @@ func (p partitionDir) remove(names []string) error {
 
 // delete deletes the files of a replaced segment, now or after Options.FileDeleteDelayMs. It only logs errors, because recovery
 // tries again.
-func (p partitionDir) delete(s segmentID, o *Options) {
-	err := p.remove(s.cacheNames())
+func (p partitionDir) delete(s layout.SegmentID, o *Options) {
+	err := p.remove(s.CacheNames())
 	if err == nil {
-		name := p.path(s.logName())
+		name := p.path(s.LogName())
 		if delay := o.FileDeleteDelayMs; delay <= 0 {
 			err = p.d.fs.Remove(name)
 		} else if err = p.d.fs.Rename(name, name+".deleted"); err == nil {
@@ -157,7 +170,7 @@ func (p partitionDir) delete(s segmentID, o *Options) {
 		}
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		p.logger().Warn("a deleted file could not be removed", "event", "file_not_removed", "path", p.path(s.logName()), "err", err)
+		p.logger().Warn("a deleted file could not be removed", "event", "file_not_removed", "path", p.path(s.LogName()), "err", err)
 	}
 }
 
@@ -181,4 +194,20 @@ func (p partitionDir) sync(lost func(name string, err error) error) error {
 		return p.d.fail(fmt.Errorf("fsync directory %s: %w", name, err))
 	}
 	return nil
+}
+
+// segmentFile is a segment's file on disk.
+type segmentFile struct {
+	layout.SegmentID
+	size int64
+}
+
+// contents is the content of a partition's directory.
+type contents struct {
+	segments []segmentFile // that make up the log, by offset
+	replaced []segmentFile // by newer generations
+	rubbish  []string      // files that were being written or removed
+	mark     layout.StartMark
+	marked   bool // mark exists
+	seeded   bool // there is a Seed
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
+	"github.com/klamm/klamm/internal/storage/commitlog/summaryfile"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
@@ -14,7 +15,7 @@ import (
 
 // origin is a snapshot of the producers, and its place in the log.
 type origin struct {
-	snapshot
+	summaryfile.Snapshot
 	segment     int // index in the log's list
 	pos, offset int64
 }
@@ -34,18 +35,18 @@ func (l *Log) origins(to int64) iter.Seq2[origin, error] {
 				break
 			}
 
-			snap, err := l.store.readSnapshot(segs[i-1], segs[i].base)
+			snap, err := l.store.readSnapshot(segs[i-1], segs[i].Base)
 			if err != nil {
 				yield(origin{}, err)
 				return
 			}
-			if snap != nil && !yield(origin{snapshot: *snap, segment: i, offset: segs[i].base}, nil) {
+			if snap != nil && !yield(origin{Snapshot: *snap, segment: i, offset: segs[i].Base}, nil) {
 				return
 			}
 		}
 
-		seed, err := l.dir().loadSeed(segs[0].base)
-		yield(origin{snapshot: snapshot{prod: seed}, offset: segs[0].base}, err)
+		seed, err := l.dir().loadSeed(segs[0].Base)
+		yield(origin{Snapshot: summaryfile.Snapshot{Producers: seed}, offset: segs[0].Base}, err)
 	}
 }
 
@@ -60,10 +61,10 @@ func (l *Log) journalOrigin(to int64) (origin, bool) {
 	// A truncation before the unit's point has removed its last segment or shortened it, and a shortened one never grows again.
 	last := u.segs[len(u.segs)-1]
 	i := l.store.segs.search(last.Base)
-	if i < 0 || l.store.segs[i].segmentID != idOf(last) || l.store.segs[i].size < last.Size {
+	if i < 0 || l.store.segs[i].SegmentID != last.SegmentID || l.store.segs[i].size < last.Size {
 		return origin{}, false
 	}
-	return origin{snapshot: snapshot{prod: u.prod, idle: u.idle}, segment: i, pos: last.Size, offset: u.point}, true
+	return origin{Snapshot: summaryfile.Snapshot{Producers: u.prod, Idle: u.idle}, segment: i, pos: last.Size, offset: u.point}, true
 }
 
 // truncatedProducers returns a function that takes the producers' state back to offset to. Nothing changes before it is called,
@@ -104,7 +105,7 @@ func (l *Log) replayProducers(to int64, ids map[int64]bool) (*producer.Table, er
 			return nil, l.readError(err)
 		}
 
-		s.Restore(from.prod, from.idle)
+		s.Restore(from.Producers, from.Idle)
 		s.HideExpired(l.expiredBefore)
 		for id := range ids {
 			if err := s.Load(l.dir().idleFiles(), id, 0); err != nil {
@@ -133,7 +134,7 @@ func (l *Log) rebuildProducers(to int64) (*producer.Table, error) {
 		}
 
 		s := new(producer.Table)
-		s.Restore(from.prod, from.idle)
+		s.Restore(from.Producers, from.Idle)
 		intact, err := s.CheckIdle(l.dir().idleFiles(), l.expiryTime(), good)
 		if err != nil {
 			return nil, err
@@ -200,11 +201,11 @@ func (ss *segmentStore) replay(
 	segs segmentList, from origin, to int64, class iosched.Class, visit visitor, damaged func(*Damage) error,
 ) error {
 	for i, s := range segs {
-		if s.base >= to {
+		if s.Base >= to {
 			break
 		}
 		if i > 0 {
-			from.pos, from.offset = 0, s.base
+			from.pos, from.offset = 0, s.Base
 		}
 
 		err := ss.replaySegment(s, from, to, class, visit, damaged)

@@ -1,7 +1,6 @@
 package commitlog
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"sort"
@@ -289,11 +288,11 @@ func (lr *logReader) place(offset, limit int64, max int) place {
 
 func (lr *logReader) placeIn(s *segment, offset, limit int64, max int) place {
 	p := place{s: s, stop: s.size, end: lr.store.end}
-	i := sort.Search(len(lr.store.segs), func(i int) bool { return lr.store.segs[i].base >= s.base })
+	i := sort.Search(len(lr.store.segs), func(i int) bool { return lr.store.segs[i].Base >= s.Base })
 	if p.last = i >= len(lr.store.segs)-1; !p.last {
-		p.end = lr.store.segs[i+1].base
+		p.end = lr.store.segs[i+1].Base
 	}
-	if p.ends = p.end; s.until > 0 {
+	if p.ends = p.end; s.Until > 0 {
 		p.ends = -1
 	}
 	p.pos, p.at = s.locate(offset)
@@ -378,7 +377,7 @@ func (lr *logReader) readFile(s *Slice, p *place, offset, limit int64, max int, 
 		want = int(min(int64(record.HeaderSize), w.end-pos))
 	}
 	s.buf = lr.d.buffers.get(want)
-	b, err := pread(p.h.f, pos, s.buf.b[:want])
+	b, err := disk.ReadFull(p.h.f, pos, s.buf.b[:want])
 	if err != nil {
 		return err
 	}
@@ -396,7 +395,7 @@ func (lr *logReader) readFile(s *Slice, p *place, offset, limit int64, max int, 
 			lr.d.buffers.put(s.buf)
 			s.buf = lr.d.buffers.get(first)
 		}
-		if b, err = pread(p.h.f, pos, s.buf.b[:first]); err != nil {
+		if b, err = disk.ReadFull(p.h.f, pos, s.buf.b[:first]); err != nil {
 			return err
 		}
 	}
@@ -439,17 +438,6 @@ func (lr *logReader) readFile(s *Slice, p *place, offset, limit int64, max int, 
 	}
 	s.b, s.n, s.first, s.next = out, len(out), from, next
 	return nil
-}
-
-func pread(f disk.File, pos int64, b []byte) ([]byte, error) {
-	n, err := f.ReadAt(b, pos)
-	if n < len(b) {
-		if err == nil || errors.Is(err, io.EOF) {
-			return nil, io.ErrUnexpectedEOF
-		}
-		return nil, err
-	}
-	return b, nil
 }
 
 // cut returns the batches in b that end after offset and begin below limit, at most most bytes, but at

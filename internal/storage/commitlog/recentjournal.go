@@ -164,7 +164,7 @@ func (d *Dir) readUnread(ctx context.Context) {
 
 // check reads the batches of u. Damage is logged, and its records are no longer served.
 func (ss *segmentStore) check(ctx context.Context, u unread) {
-	f, err := ss.d.fs.Open(ss.path(u.s.logName()))
+	f, err := ss.d.fs.Open(ss.path(u.s.LogName()))
 	if err != nil {
 		return // deleted since, or whoever needs it will say what is wrong
 	}
@@ -198,7 +198,7 @@ func (p partitionDir) confirms(u *unit) bool {
 		return true
 	}
 	s := u.segs[n-1]
-	f, err := p.d.fs.Open(p.path(idOf(s).logName()))
+	f, err := p.d.fs.Open(p.path(s.LogName()))
 	if err != nil {
 		return false
 	}

@@ -56,28 +56,28 @@ func (r *recovery) run(u, recent *unit) error {
 			return err
 		}
 	}
-	if u != nil && u.gen < have.mark.since {
-		u = &unit{id: u.id, start: have.mark.start, point: have.mark.start, hw: have.mark.start} // the log was emptied since
+	if u != nil && u.gen < have.mark.Since {
+		u = &unit{id: u.id, start: have.mark.Start, point: have.mark.Start, hw: have.mark.Start} // the log was emptied since
 	}
 	known := u != nil
 	if !known {
-		r.dir.id.TopicID = have.mark.topic
+		r.dir.id.TopicID = have.mark.Topic
 		if u = (&unit{id: *r.dir.id}); len(have.segments) > 0 {
-			u.start = have.segments[0].base
+			u.start = have.segments[0].Base
 		}
 	}
 	start := u.start
 	if have.marked && !r.dir.d.hooks.noMark {
-		start = have.mark.start
+		start = have.mark.Start
 	}
 	if u.void { // Klamm 0.2 was emptying the log
 		have.segments, have.replaced = nil, append(have.replaced, have.segments...)
 	}
-	for len(have.segments) > 1 && have.segments[1].base <= start {
+	for len(have.segments) > 1 && have.segments[1].Base <= start {
 		have.segments, have.replaced = have.segments[1:], append(have.replaced, have.segments[0])
 	}
 	for _, f := range have.replaced {
-		if err := r.dir.removeFiles(f.segmentID); err != nil {
+		if err := r.dir.removeFiles(f.SegmentID); err != nil {
 			return err
 		}
 	}
@@ -86,16 +86,16 @@ func (r *recovery) run(u, recent *unit) error {
 		r.known, r.durable = u.segs, u.point // a later start does not say that the records before it were synced
 		for _, f := range have.segments {
 			switch {
-			case f.gen <= u.gen:
-			case f.until > 0: // written by a cleaner, and durable; a truncation may have come before
-				r.durable = max(start, f.until)
+			case f.Gen <= u.gen:
+			case f.Until > 0: // written by a cleaner, and durable; a truncation may have come before
+				r.durable = max(start, f.Until)
 			default: // a truncation may have begun it, and the records from there on are others
-				r.durable, r.committed = min(r.durable, f.base), min(r.committed, f.base)
+				r.durable, r.committed = min(r.durable, f.Base), min(r.committed, f.Base)
 			}
 		}
 	}
 	if entries := r.unreplayed; len(entries) > 0 {
-		topic := have.mark.topic
+		topic := have.mark.Topic
 		if topic == ([16]byte{}) {
 			topic = u.id.TopicID
 		}
@@ -112,19 +112,19 @@ func (r *recovery) run(u, recent *unit) error {
 		r.durable = max(r.durable, durable)
 	}
 	point := u.point
-	if recent != nil && recent.gen >= have.mark.since && recent.id.TopicID == have.mark.topic && (!known || recent.point > u.point) &&
+	if recent != nil && recent.gen >= have.mark.Since && recent.id.TopicID == have.mark.Topic && (!known || recent.point > u.point) &&
 		recent.describes(have.segments, start) && r.dir.confirms(recent) {
 		u = recent
 	} else if !u.describes(have.segments, start) {
 		u.forgetContents()
 		if u.point = start; len(have.segments) > 0 {
-			u.point = min(start, have.segments[0].base)
+			u.point = min(start, have.segments[0].Base)
 		}
 	}
 	if have.seeded && len(u.segs) == 0 {
 		first := start
 		if len(have.segments) > 0 {
-			first = have.segments[0].base
+			first = have.segments[0].Base
 		}
 		seeded, err := r.dir.loadSeed(first)
 		if err != nil {
@@ -139,17 +139,17 @@ func (r *recovery) run(u, recent *unit) error {
 	r.state.made = !absent
 	r.state.durable = len(r.known) > 0
 	for _, s := range r.state.segs { // only the journal says what is durable
-		i, found := slices.BinarySearchFunc(r.known, s.base, func(k layout.Segment, base int64) int {
+		i, found := slices.BinarySearchFunc(r.known, s.Base, func(k layout.Segment, base int64) int {
 			return cmp.Compare(k.Base, base)
 		})
-		if !found || idOf(r.known[i]) != s.segmentID {
+		if !found || r.known[i].SegmentID != s.SegmentID {
 			i = -1
 		}
 		if s.synced, s.dirSynced = 0, i >= 0; i >= 0 {
 			s.synced = min(s.size, r.known[i].Size)
 		}
 		if s.synced < s.size {
-			off := s.base
+			off := s.Base
 			if i >= 0 {
 				off = point
 			}
@@ -184,7 +184,7 @@ func (r *recovery) readAll(files []segmentFile) error {
 
 		files = files[1:]
 		if len(files) > 0 {
-			r.sealScanned(files[0].base)
+			r.sealScanned(files[0].Base)
 		}
 	}
 	return nil
@@ -199,13 +199,13 @@ func (u *unit) forgetContents() {
 }
 
 // finish sets the offsets once the segments are read. start is where the log begins.
-func (r *recovery) finish(mark startMark, start int64) error {
+func (r *recovery) finish(mark layout.StartMark, start int64) error {
 	if r.state.end < r.durable {
 		r.missing(r.durable, nil)
 	}
-	r.state.gen = max(r.state.gen, mark.since)
+	r.state.gen = max(r.state.gen, mark.Since)
 	for _, s := range r.state.segs {
-		r.state.gen = max(r.state.gen, s.gen)
+		r.state.gen = max(r.state.gen, s.Gen)
 	}
 	if r.state.end < start { // the log was emptied, or the records after its start never reached the disk
 		if len(r.state.segs) > 0 {
@@ -257,11 +257,11 @@ func (u *unit) describes(files []segmentFile, start int64) bool {
 		return false
 	}
 	for i, s := range u.segs {
-		if files[i].segmentID != idOf(s) || files[i].size < s.Size {
+		if files[i].SegmentID != s.SegmentID || files[i].size < s.Size {
 			return false
 		}
 	}
-	return len(files) == len(u.segs) || files[len(u.segs)].base >= u.point && (len(u.segs) > 0 || files[0].base == u.point)
+	return len(files) == len(u.segs) || files[len(u.segs)].Base >= u.point && (len(u.segs) > 0 || files[0].Base == u.point)
 }
 
 // scan reads the first of files, above what the journal knows. bad is the reason why the log has
@@ -271,31 +271,31 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 	file := files[0]
 	next, newer := int64(-1), false
 	if len(files) > 1 {
-		next, newer = files[1].base, files[1].gen > file.gen
+		next, newer = files[1].Base, files[1].Gen > file.Gen
 	}
 	var s *segment
-	if n := len(r.state.segs); n > 0 && r.state.segs[n-1].segmentID == file.segmentID {
+	if n := len(r.state.segs); n > 0 && r.state.segs[n-1].SegmentID == file.SegmentID {
 		s = r.state.segs[n-1]
 	} else {
-		if n > 0 && min(r.state.segs[n-1].until, file.base) > r.state.end { // a cleaner has removed the last batches
-			r.state.end = min(r.state.segs[n-1].until, file.base)
+		if n > 0 && min(r.state.segs[n-1].Until, file.Base) > r.state.end { // a cleaner has removed the last batches
+			r.state.end = min(r.state.segs[n-1].Until, file.Base)
 			r.state.cleaned.purges.purged(r.state.end)
 		}
-		if r.state.end < file.base {
-			reason := fmt.Errorf("%w: the next segment begins at offset %d, and %d was expected", errBad, file.base, r.state.end)
+		if r.state.end < file.Base {
+			reason := fmt.Errorf("%w: the next segment begins at offset %d, and %d was expected", errBad, file.Base, r.state.end)
 			if r.dir.d.rebooted && r.state.end >= r.durable {
 				return reason, nil
 			}
-			r.missing(file.base, reason)
+			r.missing(file.Base, reason)
 		}
-		s = newEmptySegment(file.segmentID)
+		s = newEmptySegment(file.SegmentID)
 		s.appended = r.dir.d.opt.Now().UnixMilli()
 		r.state.segs = append(r.state.segs, s)
 	}
 	if file.size == s.size {
 		return nil, nil
 	}
-	f, err := r.dir.d.fs.Open(r.dir.path(s.logName()))
+	f, err := r.dir.d.fs.Open(r.dir.path(s.LogName()))
 	if err != nil {
 		return nil, err
 	}
@@ -309,11 +309,11 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 			end = min(end, e)
 		}
 	}
-	w := r.dir.d.walk(f, s.size, max(s.base, r.state.end), end, 1<<20)
+	w := r.dir.d.walk(f, s.size, max(s.Base, r.state.end), end, 1<<20)
 	defer w.close()
 	defer func() { r.dir.d.metrics.recovered.Add(float64(w.pos - from)) }()
 	ends := next
-	if file.until > 0 { // a cleaner may have removed its last batches
+	if file.Until > 0 { // a cleaner may have removed its last batches
 		ends = -1
 	}
 	epoch := r.state.eps.Last()
@@ -369,10 +369,10 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 func (r *recovery) missing(to int64, reason error) {
 	d := &Damage{From: r.state.end, To: to, reason: reason, tail: true}
 	if i := slices.IndexFunc(r.known, func(s layout.Segment) bool { return r.state.end <= s.Base && s.Base < to }); i >= 0 {
-		d.Path = r.dir.path(idOf(r.known[i]).logName())
+		d.Path = r.dir.path(r.known[i].LogName())
 	} else if n := len(r.state.segs); n > 0 {
 		d.seg = r.state.segs[n-1]
-		d.Path, d.Position = r.dir.path(d.seg.logName()), d.seg.size
+		d.Path, d.Position = r.dir.path(d.seg.LogName()), d.seg.size
 	}
 	r.noteDamage(d)
 	r.state.end = to
@@ -391,7 +391,7 @@ func (r *recovery) judge(s *segment, w *walker, written, next int64, reason erro
 	if r.dir.d.hooks.cutAll {
 		return nil, nil
 	}
-	d := &Damage{From: w.off, Path: r.dir.path(s.logName()), Position: w.pos, reason: reason, seg: s}
+	d := &Damage{From: w.off, Path: r.dir.path(s.LogName()), Position: w.pos, reason: reason, seg: s}
 	most := next
 	if next < 0 {
 		most = w.off + math.MaxInt32
@@ -521,11 +521,11 @@ func (r *recovery) fits(b record.Batch, epoch int32, w *walker, ends int64) erro
 func (r *recovery) putAside(file segmentFile, later []segmentFile, bad error) error {
 	at := int64(0)
 	var s *segment
-	if n := len(r.state.segs); n > 0 && r.state.segs[n-1].segmentID == file.segmentID {
+	if n := len(r.state.segs); n > 0 && r.state.segs[n-1].SegmentID == file.SegmentID {
 		s = r.state.segs[n-1]
 		at = s.size
 	}
-	name := r.dir.path(file.logName())
+	name := r.dir.path(file.LogName())
 	aside := func(at int64, reason string) string {
 		return fmt.Sprintf(".cut-%d-%d-%s", at, time.Now().Unix(), reason)
 	}
@@ -547,7 +547,7 @@ func (r *recovery) putAside(file segmentFile, later []segmentFile, bad error) er
 		}
 	}
 	for _, f := range later {
-		if err := r.dir.d.fs.Rename(r.dir.path(f.logName()), r.dir.path(f.logName()+aside(0, "behind"))); err != nil {
+		if err := r.dir.d.fs.Rename(r.dir.path(f.LogName()), r.dir.path(f.LogName()+aside(0, "behind"))); err != nil {
 			return err
 		}
 	}
@@ -602,5 +602,5 @@ func (r *recovery) remove(s *segment) {
 		s.h.release()
 		s.h = nil
 	}
-	r.dir.delete(s.segmentID, r.opts)
+	r.dir.delete(s.SegmentID, r.opts)
 }

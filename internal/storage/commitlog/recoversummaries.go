@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
+	"github.com/klamm/klamm/internal/storage/commitlog/summaryfile"
 )
 
 // This file lets recovery take sealed segments from their summaries, and summarize the segments that it has to read.
@@ -11,14 +12,14 @@ import (
 // adoptSummaries adds segments from the beginning of files to the log without reading them, and returns how many. That takes
 // an unbroken run of summaries that ends with a snapshot: the next segment that is read needs the producers' state before it.
 func (r *recovery) adoptSummaries(files []segmentFile) (int, error) {
-	known := len(r.state.segs) > 0 && r.state.segs.last().segmentID == files[0].segmentID
-	if known || r.reread || files[0].base != r.state.end || files[0].base < r.unadoptable {
+	known := len(r.state.segs) > 0 && r.state.segs.last().SegmentID == files[0].SegmentID
+	if known || r.reread || files[0].Base != r.state.end || files[0].Base < r.unadoptable {
 		return 0, nil
 	}
 
-	var run []*summary
+	var run []*summaryfile.Head
 	for i := 0; i+1 < len(files); i++ {
-		s, err := r.dir.readSummary(files[i].summaryName(), files[i].segmentID, files[i+1].base)
+		s, err := r.dir.summaries().ReadHead(files[i].SummaryName(), files[i].SegmentID, files[i+1].Base)
 		if err != nil {
 			return 0, err
 		}
@@ -26,15 +27,15 @@ func (r *recovery) adoptSummaries(files []segmentFile) (int, error) {
 			break
 		}
 		run = append(run, s)
-		r.unadoptable = s.end // what this call leaves of the run has no snapshot
+		r.unadoptable = s.End // what this call leaves of the run has no snapshot
 	}
 
 	for i, last := range slices.Backward(run) {
-		b, err := r.dir.readPart(idOf(last.Segment).summaryName(), last.snapshot)
+		b, err := r.dir.summaries().ReadSnapshot(last.SummaryName(), last)
 		if err != nil {
 			return 0, err
 		}
-		snap := parseSnapshot(b)
+		snap := summaryfile.ParseSnapshot(b)
 		if snap == nil {
 			continue
 		}
@@ -47,30 +48,30 @@ func (r *recovery) adoptSummaries(files []segmentFile) (int, error) {
 		}
 
 		r.prod = producer.Table{}
-		r.prod.Restore(snap.prod, snap.idle)
-		r.state.txns.ended, r.state.txns.firstOpen = snap.ended, r.prod.FirstOpen()
-		r.committed = max(r.committed, snap.hw)
-		r.durable = max(r.durable, last.end)
+		r.prod.Restore(snap.Producers, snap.Idle)
+		r.state.txns.ended, r.state.txns.firstOpen = snap.Ended, r.prod.FirstOpen()
+		r.committed = max(r.committed, snap.HighWatermark)
+		r.durable = max(r.durable, last.End)
 		return i + 1, nil
 	}
 	return 0, nil
 }
 
 // adoptSummary adds one segment to the log, except for its producers.
-func (r *recovery) adoptSummary(head *summary) error {
+func (r *recovery) adoptSummary(head *summaryfile.Head) error {
 	s := restoredSegment(head.Segment)
 	s.summary = summaryPublished
 	r.state.segs = append(r.state.segs, s)
-	r.state.end = head.end
+	r.state.end = head.End
 
-	for _, e := range head.eps {
+	for _, e := range head.Epochs {
 		r.state.eps = r.state.eps.Note(e.Epoch, e.Start)
 	}
-	r.state.cleaned.purges.end = max(r.state.cleaned.purges.end, head.purged)
+	r.state.cleaned.purges.end = max(r.state.cleaned.purges.end, head.Purged)
 
 	txns := &r.state.txns
-	if head.abortedCount == 0 || int64(len(txns.aborted))+head.abortedCount < int64(r.dir.d.opt.leastStored()) {
-		list, intact, err := r.dir.readAborted(s.summaryName(), head)
+	if head.AbortedCount == 0 || int64(len(txns.aborted))+head.AbortedCount < int64(r.dir.d.opt.leastStored()) {
+		list, intact, err := r.dir.summaries().ReadAborted(s.SummaryName(), head)
 		if err != nil {
 			return err
 		}
@@ -80,8 +81,8 @@ func (r *recovery) adoptSummary(head *summary) error {
 		}
 	}
 
-	txns.store(head.end)
-	txns.longest = max(txns.longest, head.longest)
+	txns.store(head.End)
+	txns.longest = max(txns.longest, head.Longest)
 	return nil
 }
 
@@ -99,8 +100,8 @@ func (r *recovery) sealScanned(end int64) {
 	txns.ended = coalesced(txns.ended)
 
 	s.summary = summaryMissing
-	gap := r.state.end != end && s.until != end // only a cleaner leaves one
-	if gap || !r.state.summarizable(end) || txns.storedTo > s.base {
+	gap := r.state.end != end && s.Until != end // only a cleaner leaves one
+	if gap || !r.state.summarizable(end) || txns.storedTo > s.Base {
 		return
 	}
 
@@ -110,18 +111,18 @@ func (r *recovery) sealScanned(end int64) {
 	}
 	head := r.state.summaryOf(s, end, purged)
 	snapshot := r.pace.next(&r.prod, txns, min(r.committed, end), s.size)
-	if r.dir.putPendingSummary(s.logName(), head, producer.EndingIn(txns.aborted, s.base, end), snapshot) == nil {
+	if r.dir.summaries().PutPending(s.LogName(), head, producer.EndingIn(txns.aborted, s.Base, end), snapshot) == nil {
 		s.summary = summaryPending
 	}
 }
 
 // saveIndex moves the index of a segment that was read whole to its file, if it has more than least entries.
 func (r *recovery) saveIndex(s *segment, least int) {
-	if s.h == nil || !s.indexFile.known || len(s.unsavedIndex()) <= least {
+	if s.h == nil || !s.indexFile.Known || len(s.unsavedIndex()) <= least {
 		return
 	}
 
-	if file, err := r.dir.extendIndex(s.segmentID, s.h.f, s.indexFile, s.unsavedIndex()); err == nil {
+	if file, err := r.dir.indexes().Extend(s.SegmentID, s.h.f, s.indexFile, s.unsavedIndex()); err == nil {
 		s.indexFile = file
 		s.evict(least > 0)
 		s.evicted = false // nobody has read it yet

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 )
 
@@ -66,8 +67,8 @@ func (l *Log) truncate(to int64, producers producersAt) error {
 		return err
 	}
 
-	id := segmentID{base: end, gen: l.store.gen + 1}
-	_ = l.d.fs.Remove(l.path(id.logName() + ".tmp")) // left by a truncation that failed
+	id := layout.SegmentID{Base: end, Gen: l.store.gen + 1}
+	_ = l.d.fs.Remove(l.path(id.LogName() + ".tmp")) // left by a truncation that failed
 	with, err := l.dir().create(id, ".tmp", l.opts.Load())
 	if err != nil {
 		return l.wrote(err)
@@ -205,7 +206,7 @@ func (l *Log) AdvanceStart(offset int64) error {
 	if len(old) == 0 {
 		return l.startAt(offset, nil)
 	}
-	first := segs[len(old)].base
+	first := segs[len(old)].Base
 	return l.withSeed(first, l.SeedAt(first), func() error { return l.startAt(offset, old) })
 }
 

@@ -67,7 +67,7 @@ func (l *Log) stableAt(to int64) (int64, error) {
 		}
 
 		open := map[int64]int64{} // a snapshot has all open transactions in its heap
-		for _, p := range from.prod {
+		for _, p := range from.Producers {
 			if delete(open, p.ID); p.TxnStart >= 0 {
 				open[p.ID] = p.TxnStart
 			}

@@ -52,7 +52,7 @@ func TestTheFloorsLimitFollowsItThroughVeryManyTransactions(t *testing.T) {
 
 	var f floor
 	for start := int64(0); start < 10*lag; start += 2 {
-		f.note([]producer.Ended{{start, start + 1}}, start+2)
+		f.note([]producer.Ended{{Start: start, Marker: start + 1}}, start+2)
 		f.raise(max(0, start-lag+1)) // between a record and its marker
 
 		if limit := f.limit(true); limit > max(0, start-lag) || limit < start-3*lag || len(f.spanning) > maxSpanning {

@@ -18,12 +18,12 @@ func (lr *logReader) offsetForTime(ts, limit int64) (offset, timestamp int64, ep
 	lr.store.st.Unlock()
 	for i, s := range segs {
 		lr.store.st.Lock()
-		skip := s.greatest.time < ts || i+1 < len(segs) && segs[i+1].base <= start
+		skip := s.greatest.time < ts || i+1 < len(segs) && segs[i+1].Base <= start
 		lr.store.st.Unlock()
 		if skip {
 			continue
 		}
-		if s.base >= limit {
+		if s.Base >= limit {
 			break
 		}
 		o, t, e, err := lr.timeInSegment(s, ts, start, limit)
@@ -49,15 +49,15 @@ func (lr *logReader) timeInSegment(s *segment, ts, start, limit int64) (int64, i
 		return -1, -1, -1, err
 	}
 	defer h.release()
-	if err := lr.store.needIndex(s, h, s.base, iosched.Consume); err != nil {
+	if err := lr.store.needIndex(s, h, s.Base, iosched.Consume); err != nil {
 		return -1, -1, -1, err
 	}
 	lr.store.st.Lock()
 	size := s.size
 	pos, off := s.locate(start)
-	if i := sort.Search(len(s.index), func(i int) bool { return s.index[i].time >= ts }); i > 0 {
-		if e := s.index[i-1]; int64(e.pos) > pos {
-			pos, off = int64(e.pos), s.base+int64(e.rel)
+	if i := sort.Search(len(s.index), func(i int) bool { return s.index[i].Time >= ts }); i > 0 {
+		if e := s.index[i-1]; int64(e.Pos) > pos {
+			pos, off = int64(e.Pos), s.Base+int64(e.Rel)
 		}
 	}
 	lr.store.st.Unlock()
@@ -111,12 +111,12 @@ func (lr *logReader) maxTimestamp(limit int64) (offset, timestamp int64, epoch i
 	for i, s := range segs {
 		next := end
 		if i+1 < len(segs) {
-			next = segs[i+1].base
+			next = segs[i+1].Base
 		}
-		if next <= start || s.base >= limit {
+		if next <= start || s.Base >= limit {
 			continue
 		}
-		if s.base < start || next > limit { // only a part of the segment counts
+		if s.Base < start || next > limit { // only a part of the segment counts
 			lr.store.st.Unlock()
 			part, err := lr.greatestIn(s, start, limit)
 			if err == errDropped {
@@ -153,7 +153,7 @@ func (lr *logReader) greatestIn(s *segment, start, limit int64) (stamp, error) {
 	}
 	defer h.release()
 
-	if start <= s.base {
+	if start <= s.Base {
 		return lr.store.greatestBefore(s, h, limit, iosched.Consume)
 	}
 	return lr.store.greatestBetween(s, h, start, limit, iosched.Consume)

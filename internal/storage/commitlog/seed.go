@@ -41,7 +41,7 @@ func (l *Log) SeedAt(offset int64) Seed {
 	}
 
 	b := producer.AppendList([]byte{seedVersion}, list)
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	return binary.BigEndian.AppendUint32(b, framing.Checksum(b))
 }
 
 func (s Seed) producers() ([]producer.Producer, error) {
@@ -50,7 +50,7 @@ func (s Seed) producers() ([]producer.Producer, error) {
 	}
 
 	end := len(s) - crc32.Size
-	if end < 1 || s[0] != seedVersion || binary.BigEndian.Uint32(s[end:]) != crc32.Checksum(s[:end], castagnoli) {
+	if end < 1 || s[0] != seedVersion || binary.BigEndian.Uint32(s[end:]) != framing.Checksum(s[:end]) {
 		return nil, errSeed
 	}
 

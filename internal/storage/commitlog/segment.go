@@ -4,6 +4,7 @@ import (
 	"sort"
 	"sync/atomic"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/indexfile"
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -12,7 +13,7 @@ import (
 // segment is one file of batches. The store's st guards its fields, except for the id and
 // alloc.
 type segment struct {
-	segmentID
+	layout.SegmentID
 	size    int64 // of the batches, in bytes
 	last    int64 // position of the last batch
 	synced  int64 // bytes that are durable
@@ -33,8 +34,8 @@ type segment struct {
 	trimmed, trimmedTo int64
 
 	// index has no gaps, reaches to the end of the segment, and is only appended to or replaced.
-	index     []indexEntry
-	indexFile indexFile
+	index     []indexfile.Entry
+	indexFile indexfile.State
 	used      int64 // the IndexCache's round when it was read last
 
 	// aborted are the transactions whose markers are in a sealed segment, if abortedLoaded; see aborted.go.
@@ -52,14 +53,6 @@ type segment struct {
 
 // stamp is a timestamp and the base offset of its batch.
 type stamp struct{ time, offset int64 }
-
-// indexEntry says that a batch begins at pos with offset base + rel, and that no timestamp
-// before it is greater than time.
-type indexEntry struct {
-	rel  uint32
-	pos  uint32
-	time int64
-}
 
 // handle is an open file, shared by its segment and readers.
 type handle struct {
@@ -79,22 +72,22 @@ func (h *handle) release() {
 	}
 }
 
-func newSegment(id segmentID) *segment {
-	return &segment{segmentID: id, full: id.until > 0, greatest: stamp{-1, -1}, firstTime: -1}
+func newSegment(id layout.SegmentID) *segment {
+	return &segment{SegmentID: id, full: id.Until > 0, greatest: stamp{-1, -1}, firstTime: -1}
 }
 
 // newEmptySegment returns a segment that is about to be written or read from its first byte.
-func newEmptySegment(id segmentID) *segment {
+func newEmptySegment(id layout.SegmentID) *segment {
 	s := newSegment(id)
-	s.indexed, s.indexFile.known = true, true
+	s.indexed, s.indexFile.Known = true, true
 	return s
 }
 
 // restoredSegment returns the durable segment that the journal or a summary describes.
 func restoredSegment(us layout.Segment) *segment {
-	s := newSegment(idOf(us))
+	s := newSegment(us.SegmentID)
 	if us.Size == 0 {
-		s = newEmptySegment(idOf(us))
+		s = newEmptySegment(us.SegmentID)
 	}
 
 	s.size, s.synced = us.Size, us.Size
@@ -106,9 +99,7 @@ func restoredSegment(us layout.Segment) *segment {
 // unit returns what the journal and a summary say about the segment.
 func (s *segment) unit() layout.Segment {
 	return layout.Segment{
-		Base:          s.base,
-		Gen:           s.gen,
-		Until:         s.until,
+		SegmentID:     s.SegmentID,
 		Size:          s.size,
 		MaxTime:       s.greatest.time,
 		MaxTimeOffset: s.greatest.offset,
@@ -122,34 +113,34 @@ func (s *segment) clean() int64 { return max(s.synced, s.written) }
 
 // indexedAt reports whether the index is complete from offset on.
 func (s *segment) indexedAt(offset int64) bool {
-	return s.indexed || len(s.index) > 0 && s.base+int64(s.index[0].rel) <= offset
+	return s.indexed || len(s.index) > 0 && s.Base+int64(s.index[0].Rel) <= offset
 }
 
 // locate returns the last indexed position whose batch begins at or before offset, and that
 // batch's offset.
 func (s *segment) locate(offset int64) (pos, at int64) {
-	i := sort.Search(len(s.index), func(i int) bool { return s.base+int64(s.index[i].rel) > offset })
+	i := sort.Search(len(s.index), func(i int) bool { return s.Base+int64(s.index[i].Rel) > offset })
 	if i == 0 {
-		return 0, s.base
+		return 0, s.Base
 	}
 	e := s.index[i-1]
-	return int64(e.pos), s.base + int64(e.rel)
+	return int64(e.Pos), s.Base + int64(e.Rel)
 }
 
 // floor returns the last indexed position at or before pos, and its offset.
 func (s *segment) floor(pos int64) (at, offset int64) {
-	i := sort.Search(len(s.index), func(i int) bool { return int64(s.index[i].pos) > pos })
+	i := sort.Search(len(s.index), func(i int) bool { return int64(s.index[i].Pos) > pos })
 	if i == 0 {
-		return 0, s.base
+		return 0, s.Base
 	}
 	e := s.index[i-1]
-	return int64(e.pos), s.base + int64(e.rel)
+	return int64(e.Pos), s.Base + int64(e.Rel)
 }
 
 // ceiling returns the offset of the first indexed batch at or after pos, or else end, where the segment ends.
 func (s *segment) ceiling(pos, end int64) int64 {
 	if later := entriesAfter(s.index, uint32(pos-1)); len(later) > 0 {
-		return s.base + int64(later[0].rel)
+		return s.Base + int64(later[0].Rel)
 	}
 	return end
 }
@@ -161,12 +152,12 @@ func (s *segment) note(pos, offset, maxTime, interval int64) {
 	} else {
 		last := int64(0)
 		if n := len(s.index); n > 0 {
-			last = int64(s.index[n-1].pos)
+			last = int64(s.index[n-1].Pos)
 		}
 
 		// An index that is not loaded begins here, so that consumers at the end do not wait for the rest.
 		if pos-last >= interval || !s.indexed && len(s.index) == 0 {
-			s.index = append(s.index, indexEntry{uint32(offset - s.base), uint32(pos), s.greatest.time})
+			s.index = append(s.index, indexfile.Entry{Rel: uint32(offset - s.Base), Pos: uint32(pos), Time: s.greatest.time})
 		}
 	}
 	s.last = pos
@@ -181,21 +172,21 @@ func (s *segment) truncate(end boundary) {
 	s.synced = min(s.synced, end.pos)
 
 	n := len(s.index) - len(entriesAfter(s.index, uint32(end.pos-1)))
-	s.index, s.indexFile = s.index[:n:n], indexFile{}
+	s.index, s.indexFile = s.index[:n:n], indexfile.State{}
 	s.aborted, s.abortedLoaded = nil, false
 }
 
 // entriesAfter returns the entries of an index whose batches begin after a position.
-func entriesAfter(index []indexEntry, pos uint32) []indexEntry {
-	return index[sort.Search(len(index), func(i int) bool { return index[i].pos > pos }):]
+func entriesAfter(index []indexfile.Entry, pos uint32) []indexfile.Entry {
+	return index[sort.Search(len(index), func(i int) bool { return index[i].Pos > pos }):]
 }
 
 // unsavedIndex returns the entries that the index file is not known to have.
-func (s *segment) unsavedIndex() []indexEntry { return entriesAfter(s.index, s.indexFile.last) }
+func (s *segment) unsavedIndex() []indexfile.Entry { return entriesAfter(s.index, s.indexFile.Last) }
 
 // cachedBytes returns how much of the IndexCache the segment takes.
 func (s *segment) cachedBytes() int64 {
-	return int64(cap(s.index))*indexEntrySize + int64(cap(s.aborted))*abortedTxnSize
+	return int64(cap(s.index))*indexfile.EntrySize + int64(cap(s.aborted))*abortedTxnSize
 }
 
 // evict drops what can be read from files again. An active segment keeps the end of its index, where most readers are.
@@ -208,7 +199,7 @@ func (s *segment) evict(active bool) {
 	}
 
 	if keep < len(s.index) {
-		s.index = append([]indexEntry(nil), s.index[len(s.index)-keep:]...)
+		s.index = append([]indexfile.Entry(nil), s.index[len(s.index)-keep:]...)
 		s.indexed, s.evicted = false, true
 	}
 }

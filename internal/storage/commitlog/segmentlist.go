@@ -19,19 +19,19 @@ func (sl segmentList) last() *segment {
 
 // search returns the index of the last segment that begins at or before offset, or -1.
 func (sl segmentList) search(offset int64) int {
-	return sort.Search(len(sl), func(i int) bool { return sl[i].base > offset }) - 1
+	return sort.Search(len(sl), func(i int) bool { return sl[i].Base > offset }) - 1
 }
 
 // has reports whether s is in the list.
 func (sl segmentList) has(s *segment) bool {
-	i := sl.search(s.base)
+	i := sl.search(s.Base)
 	return i >= 0 && sl[i] == s
 }
 
 // EndOf returns the offset after segment i. end is the offset after the last one.
 func (sl segmentList) endOf(i int, end int64) int64 {
 	if i+1 < len(sl) {
-		return sl[i+1].base
+		return sl[i+1].Base
 	}
 	return end
 }
@@ -73,7 +73,7 @@ func (sl segmentList) replace(old segmentList, with ...*segment) segmentList {
 func (sl segmentList) retainFrom(o *Options, start, hw, size, ms int64) int64 {
 	to := start
 	for i := 0; i+1 < len(sl); i++ {
-		s, next := sl[i], sl[i+1].base
+		s, next := sl[i], sl[i+1].Base
 		age := s.appended
 		if s.greatest.time >= 0 {
 			age = min(age, s.greatest.time)

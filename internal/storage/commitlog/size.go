@@ -29,7 +29,7 @@ func (l *Log) ExactSizeFrom(offset int64) (size int64, exact bool) {
 	i := max(0, ss.segs.search(start))
 	s := ss.segs[i]
 	size -= ss.segs[:i].size()
-	whole, known := s.base >= start, s.trimmedTo == start
+	whole, known := s.Base >= start, s.trimmedTo == start
 	trimmed := s.trimmed
 	ss.st.Unlock()
 

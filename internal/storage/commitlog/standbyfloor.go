@@ -45,7 +45,7 @@ func (f *floor) note(ended []producer.Ended, hw int64) {
 		default:
 			// The newest are merged, which only lowers the limit. If the oldest were, the floor might never pass them.
 			last := &f.spanning[maxSpanning-1]
-			*last = producer.Ended{min(last.Start, t.Start), t.Marker}
+			*last = producer.Ended{Start: min(last.Start, t.Start), Marker: t.Marker}
 		}
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/indexfile"
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
@@ -86,7 +88,7 @@ func (ss *segmentStore) publish(s *segment, pieces [][]byte, now, end int64) {
 			p = p[n:]
 		}
 	}
-	ss.d.indexes.grow(cap(s.index)-room, indexEntrySize)
+	ss.d.indexes.grow(cap(s.index)-room, indexfile.EntrySize)
 	s.size, s.appended = pos, now
 	ss.end = end
 	ss.stale = true
@@ -110,7 +112,7 @@ func (ss *segmentStore) acquire(s *segment) (*handle, error) {
 		return h, nil
 	}
 	ss.st.Unlock()
-	f, err := ss.d.fs.Open(ss.path(s.logName()))
+	f, err := ss.d.fs.Open(ss.path(s.LogName()))
 	if err != nil {
 		return nil, ss.unopened(s, 0, err)
 	}
@@ -153,7 +155,7 @@ func (ss *segmentStore) unopened(s *segment, size int64, err error) error {
 	dropped, sealed := i < 0 && !ss.deleted(), i >= 0 && i+1 < len(ss.segs)
 	var d *Damage
 	if sealed {
-		d = &Damage{From: s.base, To: ss.segs[i+1].base, Path: ss.path(s.logName()), Position: size, reason: err, seg: s}
+		d = &Damage{From: s.Base, To: ss.segs[i+1].Base, Path: ss.path(s.LogName()), Position: size, reason: err, seg: s}
 	}
 	ss.st.Unlock()
 	switch {
@@ -162,7 +164,7 @@ func (ss *segmentStore) unopened(s *segment, size int64, err error) error {
 	case errors.Is(err, disk.ErrNoDescriptor):
 		return storageError(err)
 	case !sealed:
-		return ss.lost(ss.path(s.logName()), retryable{err})
+		return ss.lost(ss.path(s.LogName()), retryable{err})
 	}
 	if err := ss.d.reachable(); err != nil {
 		return err
@@ -199,7 +201,7 @@ func (ss *segmentStore) boundary(s *segment, to int64) (boundary, error) {
 	defer h.release()
 
 	// The walk has to see the last batch that stays, because a gap may follow it. That batch begins before the one with to.
-	if err := ss.needIndex(s, h, s.base, iosched.Foreground); err != nil {
+	if err := ss.needIndex(s, h, s.Base, iosched.Foreground); err != nil {
 		return boundary{}, ss.readError(err)
 	}
 	ss.st.Lock()
@@ -239,11 +241,11 @@ func (ss *segmentStore) boundary(s *segment, to int64) (boundary, error) {
 
 // replacement returns an empty segment, without a file, that can replace old, which end at offset until.
 func (ss *segmentStore) replacement(old segmentList, until int64) *segment {
-	id := segmentID{base: old[0].base, until: until}
+	id := layout.SegmentID{Base: old[0].Base, Until: until}
 	appended := int64(0)
 	ss.st.Lock()
 	for _, s := range old {
-		id.gen = max(id.gen, s.gen+1)
+		id.Gen = max(id.Gen, s.Gen+1)
 		appended = max(appended, s.appended)
 	}
 	ss.st.Unlock()
@@ -267,7 +269,7 @@ func (ss *segmentStore) replacement(old segmentList, until int64) *segment {
 func (ss *segmentStore) replace(old []*segment, with *segment, start int64, since uint32, publish func()) error {
 	var err error
 	if with != nil {
-		err = ss.d.fs.Rename(ss.path(with.logName()+".tmp"), ss.path(with.logName()))
+		err = ss.d.fs.Rename(ss.path(with.LogName()+".tmp"), ss.path(with.LogName()))
 	} else {
 		err = ss.dir().putMark(start, since)
 	}
@@ -294,7 +296,7 @@ func (ss *segmentStore) remove(s *segment) {
 	if h != nil {
 		h.release()
 	}
-	ss.dir().delete(s.segmentID, ss.opts.Load())
+	ss.dir().delete(s.SegmentID, ss.opts.Load())
 }
 
 // syncNames makes the partition's directory and the names of its files durable.

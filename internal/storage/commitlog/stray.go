@@ -252,10 +252,10 @@ func (d *Dir) Rename(from [16]byte, to ID) error {
 	if err != nil {
 		return storageError(err)
 	}
-	if mark, ok := findMark(list); ok && mark.topic != to.TopicID {
-		was := mark.name()
-		mark.topic = to.TopicID
-		if err = d.fs.Rename(path.Join(old, was), path.Join(old, mark.name())); err == nil {
+	if mark, ok := layout.FindStartMark(list); ok && mark.Topic != to.TopicID {
+		was := mark.Name()
+		mark.Topic = to.TopicID
+		if err = d.fs.Rename(path.Join(old, was), path.Join(old, mark.Name())); err == nil {
 			err = d.fs.SyncDir(old)
 		}
 	}

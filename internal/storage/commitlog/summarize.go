@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
+	"github.com/klamm/klamm/internal/storage/commitlog/summaryfile"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
@@ -27,9 +29,9 @@ const (
 // summaryFile returns the name that the segment's summary has now. st is held.
 func (s *segment) summaryFile() string {
 	if s.summary == summaryPending {
-		return s.summaryName() + pendingExtension
+		return s.SummaryName() + layout.PendingExtension
 	}
-	return s.summaryName()
+	return s.SummaryName()
 }
 
 // summarizable reports whether a segment that ends at offset end may have a summary. After damage that recovery has found, the
@@ -39,8 +41,8 @@ func (ls *segmentState) summarizable(end int64) bool {
 }
 
 // summaryOf returns the head of a summary for a segment that ends at offset end.
-func (ls *segmentState) summaryOf(s *segment, end, purged int64) summary {
-	return summary{Segment: s.unit(), end: end, purged: min(purged, end), eps: ls.eps.Between(s.base, end)}
+func (ls *segmentState) summaryOf(s *segment, end, purged int64) summaryfile.Head {
+	return summaryfile.Head{Segment: s.unit(), End: end, Purged: min(purged, end), Epochs: ls.eps.Between(s.Base, end)}
 }
 
 // snapshotPace spaces snapshots of many producers, so that they add little to small segments. The zero value allows one.
@@ -55,7 +57,7 @@ func (pace *snapshotPace) next(prod *producer.Table, txns *txnIndex, hw, size in
 		return nil
 	}
 
-	b := appendSnapshot(nil, snapshot{prod: prod.Snapshot(), idle: prod.IdleRefs(), hw: hw, ended: txns.ended})
+	b := summaryfile.AppendSnapshot(nil, summaryfile.Snapshot{Producers: prod.Snapshot(), Idle: prod.IdleRefs(), HighWatermark: hw, Ended: txns.ended})
 	pace.owed = ratio * int64(len(b)-few)
 	return b
 }
@@ -76,7 +78,7 @@ func (l *Log) summarizeLast(s *segment) {
 	ss := &l.store
 	ss.st.Lock()
 	s.summary = summaryMissing
-	if !ss.summarizable(ss.end) || l.txns.storedTo > s.base {
+	if !ss.summarizable(ss.end) || l.txns.storedTo > s.Base {
 		ss.st.Unlock()
 		return
 	}
@@ -86,14 +88,14 @@ func (l *Log) summarizeLast(s *segment) {
 	ss.st.Unlock()
 
 	snapshot := l.pace.next(&l.prod, &txns, hw, head.Size)
-	if l.dir().putPendingSummary(s.logName(), head, producer.EndingIn(txns.aborted, s.base, head.end), snapshot) != nil {
+	if l.dir().summaries().PutPending(s.LogName(), head, producer.EndingIn(txns.aborted, s.Base, head.End), snapshot) != nil {
 		return
 	}
 
 	ss.st.Lock()
 	s.summary = summaryPending
 	ss.st.Unlock()
-	if l.d.hooks.earlySummary && l.dir().publishSummary(s.segmentID) == nil {
+	if l.d.hooks.earlySummary && l.dir().summaries().Publish(s.SegmentID) == nil {
 		s.summary = summaryPublished
 	}
 }
@@ -103,27 +105,27 @@ func (l *Log) summarizeLast(s *segment) {
 func (l *Log) summarizeCleaned(old segmentList, with *segment, aborted []producer.Aborted, purged int64) {
 	ss := &l.store
 	ss.st.Lock()
-	head := ss.summaryOf(with, with.until, max(purged, l.compactor.cleaned.purges.end))
-	wanted := ss.summarizable(with.until)
+	head := ss.summaryOf(with, with.Until, max(purged, l.compactor.cleaned.purges.end))
+	wanted := ss.summarizable(with.Until)
 	ss.st.Unlock()
 
 	with.summary = summaryMissing
-	snapshot, _ := ss.readSnapshotBytes(old.last(), with.until)
-	if wanted && l.dir().putPendingSummary(with.logName()+".tmp", head, aborted, snapshot) == nil &&
-		l.dir().publishSummary(with.segmentID) == nil {
+	snapshot, _ := ss.readSnapshotBytes(old.last(), with.Until)
+	if wanted && l.dir().summaries().PutPending(with.LogName()+".tmp", head, aborted, snapshot) == nil &&
+		l.dir().summaries().Publish(with.SegmentID) == nil {
 		with.summary = summaryPublished
 	}
 }
 
 // readSummary returns the summary of a sealed segment that ends at offset end, and the name of its file. It is nil if there is no
 // valid one.
-func (ss *segmentStore) readSummary(s *segment, end int64) (*summary, string, error) {
+func (ss *segmentStore) readSummary(s *segment, end int64) (*summaryfile.Head, string, error) {
 	for {
 		ss.st.Lock()
 		name, size := s.summaryFile(), s.size
 		ss.st.Unlock()
 
-		head, err := ss.dir().readSummary(name, s.segmentID, end)
+		head, err := ss.dir().summaries().ReadHead(name, s.SegmentID, end)
 		if head != nil && (head.Size == size || ss.d.hooks.staleSummary) || err != nil {
 			return head, name, err
 		}
@@ -138,9 +140,9 @@ func (ss *segmentStore) readSummary(s *segment, end int64) (*summary, string, er
 }
 
 // readSnapshot returns the producers' state at offset end, where a sealed segment ends, or nil if its summary lacks it.
-func (ss *segmentStore) readSnapshot(s *segment, end int64) (*snapshot, error) {
+func (ss *segmentStore) readSnapshot(s *segment, end int64) (*summaryfile.Snapshot, error) {
 	b, err := ss.readSnapshotBytes(s, end)
-	return parseSnapshot(b), err
+	return summaryfile.ParseSnapshot(b), err
 }
 
 func (ss *segmentStore) readSnapshotBytes(s *segment, end int64) ([]byte, error) {
@@ -148,7 +150,7 @@ func (ss *segmentStore) readSnapshotBytes(s *segment, end int64) ([]byte, error)
 	if head == nil {
 		return nil, err
 	}
-	return ss.dir().readPart(name, head.snapshot)
+	return ss.dir().summaries().ReadSnapshot(name, head)
 }
 
 // needsSummaries reports whether a checkpoint has work to do for the summaries. st is held.
@@ -211,7 +213,7 @@ func (l *Log) survey() {
 
 	found := map[string]bool{}
 	for _, e := range list {
-		if name := e.Name(); strings.HasSuffix(name, summaryExtension) || strings.HasSuffix(name, producer.IdleExtension) {
+		if name := e.Name(); strings.HasSuffix(name, layout.SummaryExtension) || strings.HasSuffix(name, producer.IdleExtension) {
 			info, err := e.Info()
 			found[name] = err == nil && info.Size() > 0 // a power failure can leave it empty
 		}
@@ -223,14 +225,14 @@ func (l *Log) survey() {
 	l.store.st.Lock()
 	for _, s := range l.store.sealedIn(summaryUnknown) {
 		s.summary = summaryMissing
-		if found[s.summaryName()] {
+		if found[s.SummaryName()] {
 			s.summary = summaryPublished
 		}
 	}
 	l.store.st.Unlock()
 
 	for _, s := range l.store.sealedIn() {
-		delete(found, s.summaryName())
+		delete(found, s.SummaryName())
 	}
 	for _, f := range l.prod.IdleRefs() {
 		delete(found, producer.IdleName(f.ID))
@@ -271,14 +273,14 @@ func (l *Log) summarizeEarlier(s *segment) {
 	ss := &l.store
 	ss.st.Lock()
 	cuts := ss.cuts
-	end := ss.segs.endOf(ss.segs.search(s.base), ss.end)
+	end := ss.segs.endOf(ss.segs.search(s.Base), ss.end)
 	wanted := ss.summarizable(end)
 	ss.st.Unlock()
 
 	var aborted []producer.Aborted
 	var err error
 	if wanted {
-		aborted, err = l.abortedBetween(s.base, end, iosched.Bulk)
+		aborted, err = l.abortedBetween(s.Base, end, iosched.Bulk)
 	}
 
 	l.change.Lock()
@@ -293,7 +295,7 @@ func (l *Log) summarizeEarlier(s *segment) {
 	}
 
 	if wanted && err == nil {
-		err = l.dir().putPendingSummary(s.logName(), head, aborted, nil)
+		err = l.dir().summaries().PutPending(s.LogName(), head, aborted, nil)
 	}
 
 	ss.st.Lock()
@@ -330,7 +332,7 @@ func (l *Log) publishSummaries() {
 
 	for _, s := range due {
 		state := summaryPublished
-		if l.dir().publishSummary(s.segmentID) != nil {
+		if l.dir().summaries().Publish(s.SegmentID) != nil {
 			state = summaryMissing
 		}
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
+	"github.com/klamm/klamm/internal/storage/commitlog/summaryfile"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -28,8 +29,8 @@ func plantLargeLog(dir partitionDir) error {
 	}
 
 	for i := range int64(largeSegments + 1) {
-		id := segmentID{base: i * largeSegmentOffset}
-		f, err := dir.d.fs.Create(dir.path(id.logName()))
+		id := layout.SegmentID{Base: i * largeSegmentOffset}
+		f, err := dir.d.fs.Create(dir.path(id.LogName()))
 		if err != nil {
 			return err
 		}
@@ -37,25 +38,25 @@ func plantLargeLog(dir partitionDir) error {
 			return f.Close()
 		}
 
-		head := summary{Segment: layout.Segment{Base: id.base, Size: largeSegmentBytes}, end: id.base + largeSegmentOffset}
+		head := summaryfile.Head{Segment: layout.Segment{Base: id.Base, Size: largeSegmentBytes}, End: id.Base + largeSegmentOffset}
 		head.MaxTime, head.FirstTime, head.Appended = 1<<41, 1<<41, 1<<41
 
 		var aborted []producer.Aborted
 		for k := range int64(largeAborted) {
-			aborted = append(aborted, producer.Aborted{Producer: k % largeProducers, Start: id.base + 2*k, Marker: id.base + 2*k + 1})
+			aborted = append(aborted, producer.Aborted{Producer: k % largeProducers, Start: id.Base + 2*k, Marker: id.Base + 2*k + 1})
 		}
 
-		state := snapshot{hw: head.end}
+		state := summaryfile.Snapshot{HighWatermark: head.End}
 		for k := range int64(largeProducers) {
 			p := producer.Producer{ID: k, LastTime: 1 << 41, Appended: 1 << 41, TxnStart: -1, LastMarker: -1, N: producer.RememberedBatches}
 			for b := range p.Batches {
-				p.Batches[b] = producer.Batch{Offset: head.end - 10 + int64(b), Seq: 1<<20 + int32(b)}
+				p.Batches[b] = producer.Batch{Offset: head.End - 10 + int64(b), Seq: 1<<20 + int32(b)}
 			}
-			state.prod = append(state.prod, p)
+			state.Producers = append(state.Producers, p)
 		}
 
 		err = errors.Join(f.Truncate(largeSegmentBytes), f.Close(),
-			dir.putPendingSummary(id.logName(), head, aborted, appendSnapshot(nil, state)), dir.publishSummary(id))
+			dir.summaries().PutPending(id.LogName(), head, aborted, summaryfile.AppendSnapshot(nil, state)), dir.summaries().Publish(id))
 		if err != nil {
 			return err
 		}

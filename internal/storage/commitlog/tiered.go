@@ -28,7 +28,7 @@ func (l *Log) SegmentStart(offset int64) int64 {
 	if i < 0 {
 		return l.store.start
 	}
-	return max(l.store.segs[i].base, l.store.start)
+	return max(l.store.segs[i].Base, l.store.start)
 }
 
 // Lender owns the memory of a Slice that does not come from a log.

@@ -110,7 +110,7 @@ func (x *txnIndex) truncate(end int64, prod *producer.Table) {
 
 	x.ended = x.ended[:cut]
 	if start < end && (x.firstOpen < 0 || start < x.firstOpen) {
-		x.ended = append(x.ended, producer.Ended{start, end - 1})
+		x.ended = append(x.ended, producer.Ended{Start: start, Marker: end - 1})
 	}
 }
 

@@ -77,7 +77,7 @@ func (v *View) Close() {
 // Read calls visit for the batches that end after offset from, once their checksums are checked. A batch is valid only
 // during the call. Damage is an error, and is never skipped.
 func (v *View) Read(from int64, visit func(record.Batch) error) error {
-	for i := max(0, v.segs.search(from)); i < len(v.segs) && v.segs[i].base < v.End; i++ {
+	for i := max(0, v.segs.search(from)); i < len(v.segs) && v.segs[i].Base < v.End; i++ {
 		err := v.readSegment(v.segs[i], from, min(v.End, v.segs.endOf(i, v.End)), visit)
 		if ended := v.ended(); ended != nil { // a truncation may have changed the bytes
 			return ended
@@ -100,7 +100,7 @@ func (v *View) readSegment(s *segment, from, end int64, visit func(record.Batch)
 	defer h.release()
 
 	ss := v.store
-	if from > s.base {
+	if from > s.Base {
 		_ = ss.needIndex(s, h, from, iosched.Bulk) // without it, the walk begins earlier
 	}
 

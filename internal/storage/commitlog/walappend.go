@@ -140,10 +140,10 @@ func (d *Dir) remember(l *Log) {
 
 // appendSharedHead appends what the write-ahead log has of an append besides its batches. They begin at position pos and end at
 // offset end. Everything below offset point was durable before.
-func appendSharedHead(b []byte, id ID, s segmentID, pos, point, end int64) []byte {
+func appendSharedHead(b []byte, id ID, s layout.SegmentID, pos, point, end int64) []byte {
 	b = append(b, sharedAppend)
 	b = layout.AppendID(b, id)
-	for _, v := range [...]int64{s.base, int64(s.gen), pos, point, end} {
+	for _, v := range [...]int64{s.Base, int64(s.Gen), pos, point, end} {
 		b = binary.AppendUvarint(b, uint64(v))
 	}
 	return b

@@ -16,7 +16,7 @@ import (
 
 // sharedEntry is an append in the write-ahead log of an earlier process.
 type sharedEntry struct {
-	segmentID
+	layout.SegmentID
 	topic [16]byte
 	pos   int64 // in the segment
 	end   int64 // offset after the last batch
@@ -87,7 +87,7 @@ func parseShared(b []byte) (s sharedEntry, dir string, ok bool) {
 	}
 	r := framing.NewReader(rest)
 	s = sharedEntry{
-		segmentID: segmentID{base: r.Uint(), gen: uint32(r.Uint31())},
+		SegmentID: layout.SegmentID{Base: r.Uint(), Gen: uint32(r.Uint31())},
 		topic:     id.TopicID, pos: r.Uint(), durable: r.Uint(), end: r.Uint(),
 	}
 	s.head = int64(len(b) - len(r.Rest()))
@@ -114,15 +114,15 @@ func (p partitionDir) replay(entries []sharedEntry, files []segmentFile, topic [
 	}
 	var buf, have []byte
 	for _, e := range entries {
-		i, ok := slices.BinarySearchFunc(files, e.base, func(f segmentFile, base int64) int { return cmp.Compare(f.base, base) })
+		i, ok := slices.BinarySearchFunc(files, e.Base, func(f segmentFile, base int64) int { return cmp.Compare(f.Base, base) })
 		otherTopic := e.topic != topic && e.topic != ([16]byte{}) && topic != ([16]byte{})
-		if !ok || files[i].segmentID != e.segmentID && !p.d.hooks.replayNewer || otherTopic && !p.d.hooks.keepGone {
+		if !ok || files[i].SegmentID != e.SegmentID && !p.d.hooks.replayNewer || otherTopic && !p.d.hooks.keepGone {
 			continue // deleted or replaced since
 		}
 		least := e.durable
 		for _, o := range files[i+1:] {
-			if o.gen > e.gen { // the log was truncated since
-				least = min(least, o.base)
+			if o.Gen > e.Gen { // the log was truncated since
+				least = min(least, o.Base)
 			}
 		}
 		durable = max(durable, least)
@@ -134,7 +134,7 @@ func (p partitionDir) replay(entries []sharedEntry, files []segmentFile, topic [
 				return 0, err
 			}
 			at = &files[i]
-			if f, err = p.d.fs.Open(p.path(at.logName())); err != nil {
+			if f, err = p.d.fs.Open(p.path(at.LogName())); err != nil {
 				f = nil
 				return 0, err
 			}

@@ -101,7 +101,7 @@ func (l *Log) watermarkUnit(unmoved bool) *unit {
 	if epoch < 0 || l.store.hw <= l.store.start {
 		return nil
 	}
-	return &unit{id: l.id, hw: l.store.hw, eps: leaderepoch.History{{epoch, 0}}}
+	return &unit{id: l.id, hw: l.store.hw, eps: leaderepoch.History{{Epoch: epoch}}}
 }
 
 // restoreWatermarks raises the high watermarks of the recovered logs to what the last process has stored.

@@ -6,6 +6,8 @@ import (
 	"math"
 	"sync/atomic"
 	"syscall"
+
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 )
 
 // segmentWriter writes to the end of a log's last segment, and starts new ones. The log's mu guards it.
@@ -38,7 +40,7 @@ func (sw *segmentWriter) lastSegment() *segment {
 	if s := sw.store.segs.last(); s != nil {
 		return s
 	}
-	return newSegment(segmentID{base: sw.store.end})
+	return newSegment(layout.SegmentID{Base: sw.store.end})
 }
 
 // put writes the pieces to the end of the segment. After an error nothing of them is left,
@@ -92,7 +94,7 @@ func (sw *segmentWriter) mustRoll(o *Options, pending, n, last, time, now int64)
 	if s.size+pending == 0 {
 		return false
 	}
-	if s.full || s.size+pending+n > o.SegmentBytes || last-s.base > math.MaxInt32 {
+	if s.full || s.size+pending+n > o.SegmentBytes || last-s.Base > math.MaxInt32 {
 		return true
 	}
 	if o.SegmentMs == math.MaxInt64 || s.size == 0 {
@@ -164,7 +166,7 @@ func (sw *segmentWriter) makeDir() error {
 
 // begin starts a new last segment at base. mu is held.
 func (sw *segmentWriter) begin(base int64) (*segment, error) {
-	s, err := sw.dir().create(segmentID{base: base, gen: sw.store.gen}, "", sw.opts.Load())
+	s, err := sw.dir().create(layout.SegmentID{Base: base, Gen: sw.store.gen}, "", sw.opts.Load())
 	if err != nil {
 		return nil, err
 	}

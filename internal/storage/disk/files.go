@@ -96,3 +96,15 @@ func RemoveAll(f FS, name string) error {
 	}
 	return f.Remove(name)
 }
+
+// ReadFull fills b from a position of a file, and returns it. If the file ends before, the error is io.ErrUnexpectedEOF.
+func ReadFull(f File, pos int64, b []byte) ([]byte, error) {
+	n, err := f.ReadAt(b, pos)
+	switch {
+	case n == len(b):
+		return b, nil
+	case err == nil || errors.Is(err, io.EOF):
+		return nil, io.ErrUnexpectedEOF
+	}
+	return nil, err
+}
