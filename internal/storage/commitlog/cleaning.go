@@ -78,12 +78,9 @@ func (c *cleaning) each(s *segment, from, end int64, f func(b record.Batch, last
 	pos, size := w.pos, w.end
 	defer w.close()
 	for paced := pos; ; {
-		b, err := w.batch()
+		b, err := w.checked()
 		if err == io.EOF {
 			return nil
-		}
-		if err == nil {
-			err = b.Check()
 		}
 		if err == nil && b.NextOffset() > end {
 			err = outOfOrder(b, w.off)

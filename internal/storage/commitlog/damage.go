@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog/framing"
@@ -40,7 +41,7 @@ func (d *Damage) Error() string {
 	if d.reason != nil {
 		s += fmt.Sprintf(" (%v)", d.reason)
 	}
-	return s + fmt.Sprintf("; continue at offset %d, or restore the file from a copy and restart the broker", d.To)
+	return s + fmt.Sprintf("; the log continues at offset %d", d.To)
 }
 
 // Unwrap returns CORRUPT_MESSAGE.
@@ -103,7 +104,7 @@ func (ss *segmentStore) keepDamage() {
 func (ss *segmentStore) damaged(s *segment, w *walker, reason error) (*Damage, error) {
 	ss.st.Lock()
 	i := slices.Index(ss.segs, s)
-	if i < 0 || s.size < w.end || !isBad(reason) {
+	if i < 0 || s.size < w.end || !isBad(reason) && !errors.Is(reason, errUnreadable) {
 		ss.st.Unlock()
 		if isBad(reason) {
 			reason = errDropped
@@ -116,31 +117,101 @@ func (ss *segmentStore) damaged(s *segment, w *walker, reason error) (*Damage, e
 			return d, nil
 		}
 	}
-	d := &Damage{From: w.off, To: ss.segs.endOf(i, ss.end), Path: ss.path(s.LogName()), Position: w.pos, reason: reason, seg: s}
-	v := ss.d.walk(w.f, w.pos, w.off, s.size, 64<<10)
 	ss.st.Unlock()
+
+	d, err := ss.measure(s, w, reason)
+	if err != nil {
+		return nil, err
+	}
+	ss.report(d)
+	return d, nil
+}
+
+// measure returns the damage that begins at the walker's position in s, or in the batch before it.
+func (ss *segmentStore) measure(s *segment, w *walker, reason error) (*Damage, error) {
+	ss.st.Lock()
+	size, facts := s.size, ss.facts(s, s.size)
+	ss.st.Unlock()
+
+	stored, err := w.f.Size()
+	if err != nil {
+		return nil, err
+	}
+
+	d := &Damage{From: w.off, To: facts.end, Path: ss.path(s.LogName()), Position: w.pos, reason: reason, seg: s}
+	v := ss.d.walk(w.f, w.pos, w.off, min(size, stored), 64<<10)
+	v.facts = facts
 	defer v.close()
+
 	if w.last >= 0 {
-		// Only the header of the previous batch was read, and its length may be wrong.
+		// Perhaps only the header of the previous batch was read, and its length or its offset is wrong.
 		v.pos, v.off = w.last, w.lastOff
-		if b, err := v.batch(); err != nil || b.Check() != nil {
+		if _, err := v.checked(); err != nil {
 			d.From, d.Position = w.lastOff, w.last
 		} else {
 			v.pos, v.off = w.pos, w.off
 		}
 	}
-	if found, err := v.seek(d.To); err != nil {
-		return nil, err
-	} else if found {
-		b, err := v.header()
-		if err != nil {
-			return nil, err
-		}
-		d.To = b.BaseOffset()
+
+	d.Bytes = size - d.Position
+	if errors.Is(reason, errUnreadable) { // looking for the next batch would fail too
+		return d, nil
 	}
-	d.Bytes = v.pos - d.Position
-	ss.report(d)
-	return d, nil
+
+	next, found, err := v.resume()
+	if found {
+		d.To, d.Bytes = next, v.pos-d.Position
+	}
+	return d, err
+}
+
+// resume moves from bytes that are not a batch to where the log continues, and returns the offset there.
+func (w *walker) resume() (offset int64, found bool, err error) {
+	for {
+		if found, err := w.seek(w.facts.end); err != nil || !found {
+			return 0, false, err
+		}
+
+		b, err := w.header()
+		if err != nil {
+			return 0, false, err
+		}
+		offset = b.BaseOffset()
+
+		if belongs, err := w.belongs(); err != nil || belongs {
+			return offset, belongs, err
+		}
+	}
+}
+
+// belongs reports whether the intact batch at the walker's position is part of the log. A misplaced block has intact batches
+// too, perhaps another partition's with plausible offsets. But their headers do not lead to the next batch that the index has.
+// Without an index, they have to lead further than such a block usually reaches.
+func (w *walker) belongs() (bool, error) {
+	const reach = 64 << 10
+
+	v := walker{f: w.f, pool: w.pool, pos: w.pos, at: w.pos, off: w.off, end: w.end, step: 4 << 10, last: -1, facts: w.facts}
+	defer v.close()
+
+	stop, _, indexed := w.facts.nextIndexed(w.pos)
+	if !indexed || stop > w.pos+reach {
+		stop, indexed = w.pos+reach, false
+	}
+
+	for v.pos < min(stop, w.end) {
+		b, err := v.header()
+		if err == nil {
+			err = v.checkHeader(b)
+		}
+		if isBad(err) {
+			return false, nil
+		}
+		if err != nil {
+			return false, err
+		}
+		v.next(b)
+	}
+	return !indexed || v.pos == stop || v.pos == w.end, nil
 }
 
 // report adds damage to the list, and logs it if it is new.
@@ -148,6 +219,7 @@ func (ss *segmentStore) report(d *Damage) {
 	if ss.addDamage(d) {
 		ss.logger().Error("records are damaged on disk",
 			"event", "damaged_batch", "from_offset", d.From, "to_offset", d.To, "err", d)
+		cadence.Wake(ss.d.scrubber.found)
 	}
 }
 

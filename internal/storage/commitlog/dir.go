@@ -138,6 +138,7 @@ type Dir struct {
 	// rebooted reports that the page cache may have been lost after the logs were written.
 	rebooted bool
 
+	scrubber   *Scrubber
 	watermarks watermarks
 	load       loadCounters
 
@@ -233,7 +234,8 @@ func OpenDir(f disk.FS, dir string, o DirOptions) (*Dir, error) {
 	d.indexes.attach(d)
 	d.findDevices()
 	d.checkpointDue = make(chan struct{}, 1)
-	d.metrics = newMetrics(dir, deviceMetrics(d)...)
+	d.scrubber = newScrubber(d)
+	d.metrics = newMetrics(dir, append(deviceMetrics(d), d.scrubber.collectors()...)...)
 	d.writeback.init()
 	d.flushes.cond.L = &d.flushes.mu
 	d.scratch.New = func() any { return &scratch{} }
@@ -797,6 +799,7 @@ func (d *Dir) Run(ctx context.Context) error {
 	others.Go(func() { d.maintain(inner) })
 	others.Go(func() { d.checkpoints(inner) })
 	others.Go(func() { d.readUnread(inner) })
+	others.Go(func() { d.scrubber.run(inner) })
 	others.Go(func() { d.wal.Run(inner) })
 	for range writebackWorkers {
 		others.Go(func() { d.writeRanges(inner) })

@@ -187,7 +187,7 @@ func (l *Log) replaceProducers(with *producer.Table) {
 	l.prod.RemoveUnused(l.dir().idleFiles(), old)
 }
 
-// visitor gets the header of a batch, or all of a marker, and the time of the last append to its segment.
+// visitor gets a batch, and the time of the last append to its segment.
 type visitor func(b record.Batch, appended int64) error
 
 // replayFrom calls visit for the batches from an origin up to offset to, and skips damage. mu is held.
@@ -245,15 +245,13 @@ func (ss *segmentStore) replaySegment(
 	}
 
 	for {
-		b, err := w.header()
-		if err == io.EOF || err == nil && b.BaseOffset() >= to {
+		if w.off >= to {
 			return nil
 		}
-		if err == nil && b.IsControl() {
-			b, err = w.batch()
-		}
-		if err == nil && b.IsControl() {
-			err = b.Check() // a changed bit must not turn an abort into a commit
+
+		b, err := w.checked() // a changed bit must not turn an abort into a commit, or one producer into another
+		if err == io.EOF || err == nil && b.BaseOffset() >= to {
+			return nil
 		}
 
 		if err != nil {

@@ -1,9 +1,11 @@
 package commitlog
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"sort"
+	"syscall"
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/code"
@@ -136,10 +138,10 @@ type place struct {
 	w       walker // goes from there to the first batch that ends after the requested offset
 	stop    int64  // position where the read has to end
 	end     int64  // offset where the segment ends
-	ends    int64  // offset where its last batch ends, -1 if a cleaner may have removed that
 	last    bool   // it is the log's last segment
 	cut     int64  // the last indexed position within max bytes of pos, and its offset
 	cutAt   int64
+	fresh   freshBytes // zero unless it is the last segment
 }
 
 // read implements Log.Read.
@@ -255,6 +257,9 @@ func (lr *logReader) read(s *Slice, offset, limit int64, max int, minOne bool, m
 		return lr.read(s, p.end, limit, max, minOne, mode)
 	case err != nil:
 		s.Release()
+		if errors.Is(err, syscall.EIO) {
+			lr.d.scrubber.suspect(lr.store, p.s)
+		}
 		return lr.readError(err)
 	}
 	if s.n > 0 {
@@ -292,8 +297,8 @@ func (lr *logReader) placeIn(s *segment, offset, limit int64, max int) place {
 	if p.last = i >= len(lr.store.segs)-1; !p.last {
 		p.end = lr.store.segs[i+1].Base
 	}
-	if p.ends = p.end; s.Until > 0 {
-		p.ends = -1
+	if p.last {
+		p.fresh = s.fresh
 	}
 	p.pos, p.at = s.locate(offset)
 	if lr.hints != nil {
@@ -308,6 +313,7 @@ func (lr *logReader) placeIn(s *segment, offset, limit int64, max int) place {
 	}
 	p.cut, p.cutAt = s.floor(min(p.pos+int64(max), p.stop))
 	p.w = walker{pool: &lr.d.buffers, pos: p.pos, off: p.at, end: s.size, at: p.pos, step: minIndexInterval, last: -1}
+	p.w.facts = lr.store.facts(s, s.size)
 	if lr.store.damage != nil {
 		p.w.skip = lr.store.damageIn(s)
 	}
@@ -345,31 +351,11 @@ func (lr *logReader) readFile(s *Slice, p *place, offset, limit int64, max int, 
 			least = eagerMin
 		}
 		if n := min(int64(max), p.stop-pos); n >= least {
-			head := lr.d.buffers.get(record.HeaderSize)
-			_, err := p.h.f.ReadAt(head.b[:record.HeaderSize], pos)
-			first, perr := record.Peek(head.b[:record.HeaderSize])
-			if err == nil {
-				err = perr
+			file, ok := w.f.(disk.Loader)
+			if ok && p.fresh.covers(pos, lr.Now().UnixMilli()) && file.Cached(pos, n) {
+				return p.freshRange(s, n, least, minOne)
 			}
-			if err == nil {
-				err = w.begins(record.Batch(head.b), p.ends)
-			}
-			base := record.Batch(head.b).BaseOffset()
-			lr.d.buffers.put(head)
-			if err != nil {
-				return err
-			}
-			s.next = base
-			if p.cut >= pos+least {
-				n = p.cut - pos
-				s.next = p.cutAt
-			}
-			if int64(first) > n && minOne {
-				n = int64(first)
-				w.cold.load(w.f, pos, pos+n, w.end)
-			}
-			s.h, s.off, s.n, s.first = p.h, pos, int(n), base
-			return nil
+			return p.checkedRange(s, n, minOne)
 		}
 	}
 	want := int(min(int64(max), w.end-pos))
@@ -377,10 +363,11 @@ func (lr *logReader) readFile(s *Slice, p *place, offset, limit int64, max int, 
 		want = int(min(int64(record.HeaderSize), w.end-pos))
 	}
 	s.buf = lr.d.buffers.get(want)
-	b, err := disk.ReadFull(p.h.f, pos, s.buf.b[:want])
-	if err != nil {
+	n, err := p.h.f.ReadAt(s.buf.b[:want], pos)
+	if n < want && err != io.EOF {
 		return err
 	}
+	b := s.buf.b[:n] // a file that has lost its end still has the batches before that
 	first, err := record.Peek(b)
 	switch {
 	case err != nil:
@@ -389,7 +376,7 @@ func (lr *logReader) readFile(s *Slice, p *place, offset, limit int64, max int, 
 		return fmt.Errorf("%w: its length is %d bytes, and %d are left", errBad, first, w.end-pos)
 	case first > want && !minOne:
 		return nil
-	case first > want:
+	case first > n:
 		w.cold.load(w.f, pos, pos+int64(first), w.end)
 		if first > len(s.buf.b) {
 			lr.d.buffers.put(s.buf)
@@ -399,7 +386,7 @@ func (lr *logReader) readFile(s *Slice, p *place, offset, limit int64, max int, 
 			return err
 		}
 	}
-	if err := w.begins(record.Batch(b), p.ends); err != nil {
+	if err := w.begins(record.Batch(b)); err != nil {
 		return err
 	}
 
@@ -420,11 +407,8 @@ func (lr *logReader) readFile(s *Slice, p *place, offset, limit int64, max int, 
 	for rest := out; len(rest) > 0; {
 		c, r, err := record.Next(rest)
 		if err == nil {
-			err = c.Check()
-		}
-		if err == nil {
 			w.after = r
-			err = w.follows(c, p.ends)
+			err = w.check(c)
 		}
 		if err != nil && w.pos == pos {
 			return err
@@ -437,6 +421,75 @@ func (lr *logReader) readFile(s *Slice, p *place, offset, limit int64, max int, 
 		rest = r
 	}
 	s.b, s.n, s.first, s.next = out, len(out), from, next
+	return nil
+}
+
+// freshRange fills s with up to n bytes from the walker's position on, which need no check. It ends the range at an indexed
+// batch, if that leaves at least least bytes.
+func (p *place) freshRange(s *Slice, n, least int64, minOne bool) error {
+	w := &p.w
+	w.step = record.HeaderSize
+	first, err := w.header()
+	if err == nil {
+		err = w.begins(first)
+	}
+	if err != nil {
+		return err
+	}
+
+	s.first, s.next = first.BaseOffset(), first.BaseOffset()
+	if p.cut >= w.pos+least {
+		n, s.next = p.cut-w.pos, p.cutAt
+	}
+	if minOne {
+		n = max(n, int64(first.Size()))
+		w.cold.load(w.f, w.pos, w.pos+n, w.end)
+	}
+	s.h, s.off, s.n = p.h, w.pos, int(n)
+	return nil
+}
+
+// checkStep is how much of a range is checked at a time. It fits into a processor's cache.
+const checkStep = 128 << 10
+
+// checkedRange fills s with the intact batches in up to n bytes from the walker's position on. They are read only for the
+// check, so a response that a client is slow to take holds no memory.
+func (p *place) checkedRange(s *Slice, n int64, minOne bool) error {
+	w := &p.w
+	pos := w.pos
+	w.step = int(min(n, checkStep))
+	w.skip = nil // a range is contiguous, so it has to end at known damage
+
+	first, err := w.header()
+	if err == nil {
+		err = w.begins(first)
+	}
+	if err != nil || int64(first.Size()) > n && !minOne {
+		return err
+	}
+
+	base, stop := first.BaseOffset(), pos+max(n, int64(first.Size()))
+	for w.pos < stop {
+		b, err := w.header()
+		if err == nil && w.pos+int64(b.Size()) > stop {
+			break
+		}
+		if err == nil {
+			b, err = w.checked()
+		}
+		if err != nil && w.pos == pos {
+			return err
+		}
+		if err != nil { // the next read begins there, and reports it
+			break
+		}
+		w.next(b)
+	}
+
+	p.cut, p.cutAt = w.pos, w.off
+	s.h, s.off, s.n = p.h, pos, int(w.pos-pos)
+	s.first, s.next = base, w.off
+	s.waited = w.cold.waited
 	return nil
 }
 

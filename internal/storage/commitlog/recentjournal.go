@@ -3,10 +3,8 @@ package commitlog
 import (
 	"context"
 	"errors"
-	"io"
 	"io/fs"
 	"path"
-	"runtime"
 
 	"github.com/klamm/klamm/internal/storage/commitlog/framing"
 	"github.com/klamm/klamm/internal/storage/iosched"
@@ -173,21 +171,7 @@ func (ss *segmentStore) check(ctx context.Context, u unread) {
 	w := ss.walk(u.s, h, u.from, u.off, u.to, 1<<20)
 	defer w.close()
 	w.cold = ss.d.coldReads(iosched.Bulk)
-	for ctx.Err() == nil {
-		b, err := w.batch()
-		if err == io.EOF {
-			return
-		}
-		if err == nil {
-			err = b.Check()
-		}
-		if err == nil {
-			w.next(b)
-		} else if ss.over(u.s, w, err) != nil {
-			return // truncated since
-		}
-		runtime.Gosched() // the page cache usually has it all, and clients need the processor
-	}
+	_ = ss.checkAll(ctx, u.s, w, func(_, _ int64) error { return nil }) // it was truncated since
 }
 
 // confirms reports whether the last batch that u describes is where it says. If it is not, somebody

@@ -64,18 +64,13 @@ func (lr *logReader) timeInSegment(s *segment, ts, start, limit int64) (int64, i
 	w := lr.store.walk(s, h, pos, off, size, 64<<10)
 	defer w.close()
 	for {
-		b, err := w.header()
+		b, err := w.checked() // a changed timestamp must not make the search pass over a batch
 		if err == io.EOF || err == nil && b.BaseOffset() >= limit {
 			return -1, -1, -1, nil
 		}
 		if err == nil && b.MaxTimestamp() >= ts && b.LastOffset() >= start {
-			if b, err = w.batch(); err == nil {
-				err = b.Check()
-			}
-			if err == nil {
-				if o, t, err := lr.recordAt(b, ts, max(start, b.BaseOffset())); err != nil || o >= 0 {
-					return o, t, b.LeaderEpoch(), err
-				}
+			if o, t, err := lr.recordAt(b, ts, max(start, b.BaseOffset())); err != nil || o >= 0 {
+				return o, t, b.LeaderEpoch(), err
 			}
 		}
 		if err == nil {

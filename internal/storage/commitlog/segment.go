@@ -33,6 +33,8 @@ type segment struct {
 	// trimmed is how many bytes are before the offset trimmedTo, which SizeFrom was asked for last.
 	trimmed, trimmedTo int64
 
+	fresh freshBytes
+
 	// index has no gaps, reaches to the end of the segment, and is only appended to or replaced.
 	index     []indexfile.Entry
 	indexFile indexfile.State
@@ -42,6 +44,8 @@ type segment struct {
 	aborted       []producer.Aborted
 	abortedLoaded bool
 	summary       summaryState
+
+	closed atomic.Bool // is not appended to, because its file is missing
 
 	h         *handle
 	jitter    int64 // ms to subtract from segment.ms

@@ -2,8 +2,8 @@ package commitlog
 
 import (
 	"errors"
-	"fmt"
 	"io"
+	"io/fs"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -89,6 +89,7 @@ func (ss *segmentStore) publish(s *segment, pieces [][]byte, now, end int64) {
 		}
 	}
 	ss.d.indexes.grow(cap(s.index)-room, indexfile.EntrySize)
+	s.fresh.note(s.size, now)
 	s.size, s.appended = pos, now
 	ss.end = end
 	ss.stale = true
@@ -114,12 +115,12 @@ func (ss *segmentStore) acquire(s *segment) (*handle, error) {
 	ss.st.Unlock()
 	f, err := ss.d.fs.Open(ss.path(s.LogName()))
 	if err != nil {
-		return nil, ss.unopened(s, 0, err)
+		return nil, ss.unopened(s, err)
 	}
 	size, err := f.Size()
 	if err != nil {
 		f.Close()
-		return nil, ss.unopened(s, 0, err)
+		return nil, ss.unopened(s, err)
 	}
 	h := newHandle(f)
 	ss.st.Lock()
@@ -130,12 +131,7 @@ func (ss *segmentStore) acquire(s *segment) (*handle, error) {
 		h.release()
 		return other, nil
 	}
-	if size < s.size {
-		want := s.size
-		ss.st.Unlock()
-		h.release()
-		return nil, ss.unopened(s, size, fmt.Errorf("it has %d bytes, and at least %d were written", size, want))
-	}
+	short := size < s.size
 	h.refs.Add(1)
 	s.h = h
 	s.alloc = max(s.alloc, size)
@@ -144,31 +140,43 @@ func (ss *segmentStore) acquire(s *segment) (*handle, error) {
 	if sealed {
 		ss.d.opened(ss, s)
 	}
+	if short { // what is left of it may be the last intact copy of some batches, so it stays readable
+		ss.d.scrubber.suspect(ss, s)
+	}
 	return h, nil
 }
 
-// unopened handles a segment whose file cannot be opened, or has only size bytes left. In a
-// sealed segment this is damage, and the rest of the log can still be used.
-func (ss *segmentStore) unopened(s *segment, size int64, err error) error {
+// unopened handles a segment whose file cannot be opened. In a sealed segment this is damage, and the rest of the log can
+// still be used. So it is if the last segment is missing, and the next append begins a new one.
+func (ss *segmentStore) unopened(s *segment, err error) error {
+	missing := false
+	if errors.Is(err, fs.ErrNotExist) {
+		_, dirErr := ss.d.fs.Stat(ss.path(""))
+		missing = dirErr == nil
+	}
+
 	ss.st.Lock()
 	i := slices.Index(ss.segs, s)
-	dropped, sealed := i < 0 && !ss.deleted(), i >= 0 && i+1 < len(ss.segs)
+	dropped := i < 0 && !ss.deleted()
 	var d *Damage
-	if sealed {
-		d = &Damage{From: s.Base, To: ss.segs[i+1].Base, Path: ss.path(s.LogName()), Position: size, reason: err, seg: s}
+	if i >= 0 && (i+1 < len(ss.segs) || missing && s.size > 0) {
+		d = &Damage{From: s.Base, To: ss.segs.endOf(i, ss.end), Path: ss.path(s.LogName()), reason: err, seg: s}
 	}
 	ss.st.Unlock()
+
 	switch {
 	case dropped:
 		return errDropped
 	case errors.Is(err, disk.ErrNoDescriptor):
 		return storageError(err)
-	case !sealed:
+	case d == nil:
 		return ss.lost(ss.path(s.LogName()), retryable{err})
 	}
 	if err := ss.d.reachable(); err != nil {
 		return err
 	}
+
+	s.closed.Store(true)
 	ss.report(d)
 	return d
 }

@@ -111,12 +111,9 @@ func (v *View) readSegment(s *segment, from, end int64, visit func(record.Batch)
 	}
 
 	for w.off < end {
-		b, err := w.batch()
+		b, err := w.checked()
 		if err == io.EOF {
 			return nil
-		}
-		if err == nil {
-			err = b.Check()
 		}
 		if err == nil && b.NextOffset() > end {
 			err = outOfOrder(b, w.off)

@@ -59,7 +59,8 @@ type walker struct {
 	end  int64 // where to stop
 	step int   // bytes to read at a time
 
-	cold coldReads
+	cold  coldReads
+	facts segmentFacts
 
 	// here are the bytes at pos, and after those behind the current batch, if they are in memory.
 	here, after []byte
@@ -71,14 +72,14 @@ type walker struct {
 // walk returns a walker over the batches from pos to end. off is the offset where the batch before
 // pos ends.
 func (d *Dir) walk(f disk.File, pos, off, end int64, step int) *walker {
-	return &walker{f: f, pool: &d.buffers, pos: pos, off: off, end: end, at: pos, step: step, last: -1}
+	return &walker{f: f, pool: &d.buffers, pos: pos, off: off, end: end, at: pos, step: step, last: -1, facts: noFacts}
 }
 
 // walk returns a walker over the batches of s, which skips known damage.
 func (ss *segmentStore) walk(s *segment, h *handle, pos, off, end int64, step int) *walker {
 	w := ss.d.walk(h.f, pos, off, end, step)
 	ss.st.Lock()
-	w.skip = ss.damageIn(s)
+	w.skip, w.facts = ss.damageIn(s), ss.facts(s, end)
 	ss.st.Unlock()
 	return w
 }
@@ -192,10 +193,10 @@ func (w *walker) follows(b record.Batch, end int64) error {
 	return nil
 }
 
-// begins is follows for the first batch of a read. Only the header of the batch before it was read. If
+// begins is checkHeader for the first batch of a read. Only the header of the batch before it was read. If
 // there seems to be a gap between them, the header may be damaged, and the requested record in that batch.
-func (w *walker) begins(b record.Batch, end int64) error {
-	if err := w.follows(b, end); err != nil || b.BaseOffset() == w.off {
+func (w *walker) begins(b record.Batch) error {
+	if err := w.checkHeader(b); err != nil || b.BaseOffset() == w.off {
 		return err
 	}
 	return w.checkSkipped()
@@ -215,12 +216,9 @@ func (w *walker) checkSkipped() error {
 		return nil
 	}
 
-	v := walker{f: w.f, pool: w.pool, pos: w.last, at: w.last, off: w.lastOff, end: w.end, step: record.HeaderSize}
+	v := walker{f: w.f, pool: w.pool, pos: w.last, at: w.last, off: w.lastOff, end: w.end, step: record.HeaderSize, facts: w.facts}
 	defer v.close()
-	c, err := v.batch()
-	if err == nil {
-		err = c.Check()
-	}
+	_, err := v.checked()
 	return err
 }
 

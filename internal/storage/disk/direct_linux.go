@@ -2,6 +2,7 @@ package disk
 
 import (
 	"errors"
+	"io"
 	"os"
 	"sync"
 
@@ -19,7 +20,7 @@ var alignedBuffers = sync.Pool{New: func() any {
 	return (*[copiedDirectBytes]byte)(offheap.Align(make([]byte, copiedDirectBytes+page), page))
 }}
 
-// directState is what WriteDirect knows about a file.
+// directState is what WriteDirect and ReadDirect know about a file.
 type directState struct {
 	on      *os.File // the descriptor that has O_DIRECT; a file that was opened again has another
 	refused bool     // the file system or the disk does not take it
@@ -32,9 +33,7 @@ func (f *osFile) WriteDirect(p []byte, off int64) error {
 	}
 	defer f.done()
 	defer f.written()
-	if !f.direct.refused && f.direct.on != f.f {
-		f.direct.on, f.direct.refused = f.f, f.setFlags(unix.O_DIRECT) != nil
-	}
+	f.bypassCache()
 
 	for len(p) > 0 && !f.direct.refused {
 		n, err := f.writeAligned(p, off)
@@ -48,6 +47,42 @@ func (f *osFile) WriteDirect(p []byte, off int64) error {
 	}
 	_, err := f.f.WriteAt(p, off)
 	return mark(err)
+}
+
+// ReadDirect implements DirectReader.
+func (f *osFile) ReadDirect(p []byte, off int64) (int, error) {
+	if err := f.use(); err != nil {
+		return 0, err
+	}
+	defer f.done()
+	f.bypassCache()
+
+	// ReadAt would ask again after a short read at the end of the file, at a position that is not aligned.
+	for !f.direct.refused {
+		n, err := unix.Pread(int(f.fd), p, off)
+		switch {
+		case errors.Is(err, unix.EINTR):
+		case errors.Is(err, unix.EINVAL): // the disk has larger sectors
+			f.direct.refused = true
+			if err := f.setFlags(0); err != nil {
+				return 0, err
+			}
+		case err != nil:
+			return 0, &os.PathError{Op: "read", Path: f.name, Err: err}
+		case n < len(p):
+			return n, io.EOF
+		default:
+			return n, nil
+		}
+	}
+	return f.f.ReadAt(p, off)
+}
+
+// bypassCache gives the descriptor O_DIRECT, unless that was refused.
+func (f *osFile) bypassCache() {
+	if !f.direct.refused && f.direct.on != f.f {
+		f.direct.on, f.direct.refused = f.f, f.setFlags(unix.O_DIRECT) != nil
+	}
 }
 
 // writeAligned writes p, or a copy of its beginning if it is not aligned. It returns how many bytes that was.

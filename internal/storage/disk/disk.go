@@ -116,6 +116,14 @@ type Direct interface {
 	WriteDirect(p []byte, off int64) error
 }
 
+// DirectReader is a File that can be read past the page cache.
+type DirectReader interface {
+	// ReadDirect is like ReadAt, and reads from the device whatever the page cache has (O_DIRECT). off, the address of p and its
+	// length must be multiples of the page size. It reads through the page cache where the system demands more than that.
+	// Calls must not overlap, and the file must not be read or written in another way afterwards.
+	ReadDirect(p []byte, off int64) (int, error)
+}
+
 // Sizes of physical sectors, in bytes.
 const (
 	// MinSectorSize is the smallest unit that any disk writes.

@@ -3,6 +3,7 @@ package leaderepoch
 
 import (
 	"encoding/binary"
+	"slices"
 	"sort"
 
 	"github.com/klamm/klamm/internal/storage/commitlog/framing"
@@ -35,7 +36,7 @@ func (e History) Note(epoch int32, start int64) History {
 	for len(e) > 0 && e[len(e)-1].Start >= start {
 		e = e[:len(e)-1]
 	}
-	return append(e, Entry{epoch, start})
+	return append(slices.Clip(e), Entry{epoch, start}) // readers may still have the entries that were cut
 }
 
 // At returns the epoch of the record at offset, or -1 if it is before the first.
