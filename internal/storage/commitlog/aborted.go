@@ -8,7 +8,7 @@ import (
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
-// Aborted transactions are in two places. txnIndex has those whose markers are at or after txnIndex.storedTo. The earlier
+// Aborted transactions are in two places. txnIndex has those whose markers are at or after txnIndex.StoredTo. The earlier
 // ones are in the summaries of their markers' segments, and take memory of the IndexCache while somebody reads them.
 
 // abortedTxnSize is the size of an producer.Aborted in memory.
@@ -59,7 +59,7 @@ func (l *Log) abortedBetween(from, to int64, class iosched.Class) ([]producer.Ab
 func (l *Log) eachAborted(from, to int64, class iosched.Class, restart func(), visit func(producer.Aborted)) error {
 	ss := &l.store
 	for {
-		// The lists of one moment belong together: each transaction is either before storedTo or in txns.aborted.
+		// The lists of one moment belong together: each transaction is either before StoredTo or in txns.aborted.
 		ss.st.Lock()
 		txns := l.txns
 		segs, cuts := ss.segs, ss.cuts
@@ -90,7 +90,7 @@ func (l *Log) eachAborted(from, to int64, class iosched.Class, restart func(), v
 	}
 }
 
-// visitStored is eachAborted for the transactions before storedTo. It reports false if no later one can overlap.
+// visitStored is eachAborted for the transactions before StoredTo. It reports false if no later one can overlap.
 func (ss *segmentStore) visitStored(segs segmentList, txns *txnIndex, from, to int64, class iosched.Class,
 	visit func(producer.Aborted)) (more bool, err error) {
 	for i := max(0, segs.search(from)); i+1 < len(segs) && segs[i].Base < txns.storedTo; i++ {

@@ -47,6 +47,6 @@ func (d *Dir) rest(idle *int) bool {
 	trash := len(d.trash) > 0
 	d.mu.Unlock()
 
-	due := trash || d.full.Load() || d.timed.Load() || d.watermarks.moved.Load() || d.opt.RetentionCheckInterval < restInterval
+	due := trash || d.full.Load() || d.timed.Load() || d.watermarkMoved.Load() || d.opt.RetentionCheckInterval < restInterval
 	return *idle > restAfter && !due && (d.use.CompareAndSwap(unused, resting) || d.use.Load() == resting)
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 )
 
 // rested runs a test with a directory whose next round of maintenance is nine seconds away.
@@ -37,7 +39,7 @@ func TestAHighWatermarkIsStoredInTimeDuringARest(t *testing.T) {
 	rested(t, func(t *testing.T, d *Dir, l *Log) {
 		l.StoreHighWatermark(1)
 		time.Sleep(time.Second)
-		if _, err := d.fs.Stat(d.path + "/" + watermarksFile); err != nil {
+		if _, err := d.fs.Stat(d.path + "/" + journal.WatermarksFile); err != nil {
 			t.Error(err)
 		}
 	})

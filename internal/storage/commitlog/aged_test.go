@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -255,7 +256,7 @@ func TestATruncationReadsAtMostASegment(t *testing.T) {
 		t.Error("the transaction is not open again")
 	}
 
-	a.restart(recentFile)
+	a.restart(journal.RecentFile)
 	a.wantRead("a start after the truncation", agedSegment)
 	a.wantHistory()
 }
@@ -302,7 +303,7 @@ func TestASealedSegmentOfAnyLogGetsACheckpoint(t *testing.T) {
 		a.must(a.d.checkpointNow(due))
 	}
 
-	a.restart(recentFile)
+	a.restart(journal.RecentFile)
 	a.wantRead("the start", agedSegment+agedSegment/2)
 }
 
@@ -339,7 +340,7 @@ func TestALostJournalCostsOneSegment(t *testing.T) {
 	a := agedHistory(t)
 	before := a.l.Segments()
 
-	a.restart(journalFile, recentFile)
+	a.restart(journal.FileName, journal.RecentFile)
 	a.wantRead("the start", agedSegment)
 	if after := a.l.Segments(); !reflect.DeepEqual(after, before) {
 		t.Errorf("the segments are %v, want %v", after, before)
@@ -358,7 +359,7 @@ func TestSegmentsOfAnOlderReleaseGetSummariesWithoutBeingRead(t *testing.T) {
 	a.checkpoint()
 	a.wantRead("the first checkpoint", agedSegment/4)
 
-	a.restart(journalFile, recentFile)
+	a.restart(journal.FileName, journal.RecentFile)
 	a.wantRead("a start without the journal", agedSegment/4)
 	a.wantHistory()
 }
@@ -398,7 +399,7 @@ func TestLostCacheFilesAreBuiltAgain(t *testing.T) {
 	a.wantHistory()
 	a.checkpoint()
 
-	a.restart(journalFile, recentFile)
+	a.restart(journal.FileName, journal.RecentFile)
 	a.wantHistory()
 	a.wantRead("a start after the repair", agedSegment)
 }
@@ -409,7 +410,7 @@ func TestTheFirstReadAfterACrashWalksLittle(t *testing.T) {
 	a.checkpoint()
 	a.fill(100 << 10)
 
-	a.restart(recentFile)
+	a.restart(journal.RecentFile)
 	var s Slice
 	a.must(a.l.Read(&s, 3000, 3001, 8000, true, ReadBytes))
 	defer s.Release()
@@ -452,7 +453,7 @@ func TestACheckpointCostsWhatHasChanged(t *testing.T) {
 		a.checkpoint()
 
 		// The syncs are those of the segment and the journal.
-		if n := a.fs.written[path.Ext(journalFile)]; n > 500 || a.fs.syncs > 2 {
+		if n := a.fs.written[path.Ext(journal.FileName)]; n > 500 || a.fs.syncs > 2 {
 			t.Errorf("round %d: %d bytes went to the journal, with %d syncs", round, n, a.fs.syncs)
 		}
 
@@ -648,7 +649,7 @@ func (a *agedLog) restartAtRandom(r *rand.Rand) {
 	if r.IntN(5) == 0 {
 		a.must(dropAmendments(a.mem))
 	}
-	for _, name := range a.files(journalFile, recentFile, layout.SummaryExtension, producer.IdleExtension, ".index") {
+	for _, name := range a.files(journal.FileName, journal.RecentFile, layout.SummaryExtension, producer.IdleExtension, ".index") {
 		if r.IntN(8) == 0 {
 			a.must(a.fs.Remove(name))
 		}

@@ -3,16 +3,14 @@ package commitlog
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"math"
 	"path"
 	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/cadence"
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
-	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
@@ -75,7 +73,7 @@ func (d *Dir) checkpoint(l *Log) {
 // captured is a unit that is not in the journal yet.
 type captured struct {
 	l *Log
-	u *unit
+	u *journal.Unit
 	// base is the one that u amends, or else what it becomes.
 	base *unitBase
 }
@@ -141,29 +139,29 @@ func (l *Log) capture() captured {
 	amends := !forOlder && l.amendable()
 	l.store.st.Unlock()
 
-	var u *unit
+	var u *journal.Unit
 	if amends {
 		u = l.unitFrom(l.base.point, len(l.store.segs)-1)
-		u.amends = true
-		l.base.credit -= u.elements()
+		u.Amends = true
+		l.base.credit -= u.Elements()
 	} else {
 		u = l.unit()
-		l.base = &unitBase{point: u.point, segs: l.store.segs, credit: u.elements()}
+		l.base = &unitBase{point: u.Point, segs: l.store.segs, credit: u.Elements()}
 	}
-	l.amended = amends || u.incomplete() && !forOlder
+	l.amended = amends || u.Incomplete() && !forOlder
 	l.sinceUnit = 0
 	c := captured{l: l, u: u, base: l.base}
 	l.mu.Unlock()
 
-	if forOlder && u.incomplete() {
-		u.complete = l.completeUnit()
+	if forOlder && u.Incomplete() {
+		u.Complete = l.completeUnit()
 	}
 	return c
 }
 
 // completeUnit returns a unit with only the producers and aborted transactions of a sealed log, but with all of them. It is
 // nil if they cannot be read, and then an older release reads the log instead.
-func (l *Log) completeUnit() *unit {
+func (l *Log) completeUnit() *journal.Unit {
 	prod, err := l.allProducers()
 	if err != nil {
 		return nil
@@ -173,134 +171,106 @@ func (l *Log) completeUnit() *unit {
 	if err != nil {
 		return nil
 	}
-	return &unit{prod: prod, aborted: aborted}
+	return &journal.Unit{Producers: prod, Aborted: aborted}
 }
 
 // unit returns a unit for the log as it is now. mu is held.
-func (l *Log) unit() *unit { return l.unitFrom(0, 0) }
+func (l *Log) unit() *journal.Unit { return l.unitFrom(0, 0) }
 
 // unitFrom is unit with only the producers and aborted transactions from an offset on, and the segments from an index on.
-func (l *Log) unitFrom(offset int64, segment int) *unit {
-	u := &unit{id: l.id, prod: l.prod.Since(offset), idle: l.prod.IdleRefs()}
+func (l *Log) unitFrom(offset int64, segment int) *journal.Unit {
+	u := &journal.Unit{ID: l.id, Producers: l.prod.Since(offset), Idle: l.prod.IdleRefs()}
 
 	l.store.st.Lock()
 	defer l.store.st.Unlock()
-	u.start, u.hw, u.point, u.gen = l.store.start, l.store.hw, l.store.end, l.store.gen
+	u.Start, u.HighWatermark, u.Point, u.Gen = l.store.start, l.store.hw, l.store.end, l.store.gen
 	for _, s := range l.store.segs[segment:] {
-		u.segs = append(u.segs, s.unit())
-		u.last = s.last
+		u.Segments = append(u.Segments, s.unit())
+		u.Last = s.last
 	}
-	u.eps = append(u.eps, l.store.eps...)
-	u.ended = coalesced(l.txns.ended)
-	u.aborted = producer.EndingIn(l.txns.aborted, offset, math.MaxInt64)
-	u.storedTo, u.longest = l.txns.storedTo, l.txns.longest
-	u.cleaned, u.cleanedAt, u.purged = l.compactor.cleaned.to, l.compactor.cleaned.at, l.compactor.cleaned.purges.end
+	u.Epochs = append(u.Epochs, l.store.eps...)
+	u.Ended = coalesced(l.txns.ended)
+	u.Aborted = producer.EndingIn(l.txns.aborted, offset, math.MaxInt64)
+	u.StoredTo, u.Longest = l.txns.storedTo, l.txns.longest
+	u.Cleaned, u.CleanedAt, u.Purged = l.compactor.cleaned.to, l.compactor.cleaned.at, l.compactor.cleaned.purges.end
 	for _, d := range l.store.damage {
 		if d.undecided > 0 {
-			u.bad = append(u.bad, d.undecidedEntry())
+			u.Damage = append(u.Damage, d.undecidedEntry())
 		}
-		u.bad = append(u.bad, unitDamage{path.Base(d.Path), d.Position, d.Bytes, d.From, d.To, d.tail})
+		u.Damage = append(u.Damage, journal.Damage{
+			File:  path.Base(d.Path),
+			Pos:   d.Position,
+			Bytes: d.Bytes,
+			From:  d.From,
+			To:    d.To,
+			Tail:  d.tail,
+		})
 	}
 	return u
 }
 
-// write writes units to the journal, except for logs that were deleted, and compacts the journal
-// if most of it is old.
+// write writes units to the journal, except for logs that were deleted.
 func (d *Dir) write(units []captured) error {
 	if err := d.recordCommit(); err != nil && d.Err() != nil {
 		return err
 	}
 
-	j := d.journal
-	j.mu.Lock()
-	defer j.mu.Unlock()
-
-	var frames, frame []byte
-	var grouped []captured
-	refs := map[string]unitRef{}
-	flush := func() error {
-		if len(frames) > 0 {
-			if err := d.noteJournal(frames, refs); err != nil {
-				for _, c := range units {
-					c.l.store.markStale()
-				}
-				return err
-			}
-		}
-
-		for _, c := range grouped {
-			c.l.journaled.Store(c.base)
-		}
-		d.metrics.checkpoints.Add(float64(len(grouped)))
-		frames, grouped = frames[:0], grouped[:0]
-		clear(refs)
-		return d.compactJournal() // after each group, because one checkpoint can double the file
+	list := make([]journal.Checkpoint, len(units))
+	for i, c := range units {
+		list[i] = c
 	}
 
-	for _, c := range units {
-		if c.l.deleted() {
-			continue
-		}
-		if c.u.amends && c.l.journaled.Load() != c.base { // another checkpoint has overtaken this one
+	err := d.journal.Write(list)
+	if err != nil {
+		for _, c := range units {
 			c.l.store.markStale()
-			continue
 		}
-
-		var baseSize int
-		frame, baseSize = d.appendEntry(frame[:0], c.u)
-		if !fitsGroup(len(frames), int64(len(frame))) {
-			if err := flush(); err != nil {
-				return err
-			}
-		}
-		placeEntry(refs, c.u.id.Dir(), len(frames), baseSize, len(frame))
-		frames, grouped = append(frames, frame...), append(grouped, c)
-	}
-	return flush()
-}
-
-// noteGone makes it durable that the journal's unit of a log, if it has one, no longer counts.
-func (d *Dir) noteGone(name string) error {
-	j := d.journal
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if _, known := j.units[name]; !known {
-		return nil
-	}
-
-	if err := d.noteJournal(j.goneFrames(name), goneRefs(name)); err != nil {
-		return err
-	}
-	return d.compactJournal()
-}
-
-// compactJournal rewrites the journal if most of it is old. Its mu is held.
-func (d *Dir) compactJournal() error {
-	if !d.journal.bloated() {
-		return nil
-	}
-
-	err := d.journal.compact()
-	if err == nil || errors.Is(err, disk.ErrFull) || errors.Is(err, disk.ErrNoDescriptor) {
-		return nil // the next call tries again
-	}
-	return d.fail(fmt.Errorf("rewrite the journal: %w", err))
-}
-
-// noteJournal writes a group to the journal. On a full disk it uses the space of the ballast.
-// The journal's mu is held.
-func (d *Dir) noteJournal(b []byte, refs map[string]unitRef) error {
-	err := d.journal.note(b, refs)
-	if errors.Is(err, disk.ErrFull) {
-		d.setFull(err)
-		d.ballast.Store(false)
-		if d.fs.Remove(path.Join(d.path, ballastFile)) == nil {
-			err = d.journal.note(b, refs)
-		}
-	}
-	var s *syncError
-	if errors.As(err, &s) || err != nil && !errors.Is(err, disk.ErrFull) {
-		return d.fail(fmt.Errorf("write the journal: %w", err))
 	}
 	return err
+}
+
+// unitBase is what a log knows about its base in the journal. The log's mu guards it.
+type unitBase struct {
+	point int64
+	segs  segmentList
+	// credit is how many more elements amendments may have in all. Each repeats the one before, so a new base is cheaper once
+	// they have cost as much as this one.
+	credit int
+}
+
+// amendable reports whether the next checkpoint can be an amendment. mu and st are held.
+//
+// An amendment can only add: it has the last segment, and the producers and transactions with batches from the base's point on.
+// So every other change of the producers forgets the base, and a change of the segments makes it differ from them.
+func (l *Log) amendable() bool {
+	b, segs := l.base, l.store.segs
+	if b == nil || b != l.journaled.Load() || b.credit <= l.d.opt.leastAmended() || len(segs) == 0 {
+		return false
+	}
+	return slices.Equal(segs, b.segs) || l.d.hooks.amendAlways
+}
+
+// Unit implements journal.Checkpoint.
+func (c captured) Unit() *journal.Unit {
+	if c.l.deleted() {
+		return nil
+	}
+	if c.u.Amends && c.l.journaled.Load() != c.base { // another checkpoint has overtaken this one
+		c.l.store.markStale()
+		return nil
+	}
+	return c.u
+}
+
+// Written implements journal.Checkpoint.
+func (c captured) Written() {
+	c.l.journaled.Store(c.base)
+	c.l.d.metrics.checkpoints.Inc()
+}
+
+// useBallast refuses appends because the disk is full, and reports whether it could free the space of the ballast.
+func (d *Dir) useBallast(cause error) bool {
+	d.setFull(cause)
+	d.ballast.Store(false)
+	return d.fs.Remove(path.Join(d.path, ballastFile)) == nil
 }

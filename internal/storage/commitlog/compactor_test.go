@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
@@ -281,8 +282,8 @@ func (c *compactor) restart(t testing.TB) {
 	_ = c.d.Close()
 	bare := c.r.IntN(2) == 0
 	if bare {
-		_ = c.m.Remove(path.Join("data", journalFile))
-		_ = c.m.Remove(path.Join("data", recentFile))
+		_ = c.m.Remove(path.Join("data", journal.FileName))
+		_ = c.m.Remove(path.Join("data", journal.RecentFile))
 	}
 	c.start(t)
 	after := c.l.Bounds()

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -648,7 +649,7 @@ func (c *crasher) check(m *disk.Mem) error {
 		killed = false
 	}
 	if c.rng.IntN(8) == 0 {
-		if err := m.Remove("data/" + journalFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := m.Remove("data/" + journal.FileName); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		if !killed { // then nothing tells what the disk had
@@ -746,19 +747,8 @@ func (c *crasher) damage(m *disk.Mem) error {
 
 // recoveryPoint returns what the journal says about a partition.
 func recoveryPoint(m *disk.Mem, dir string) int64 {
-	j := &journal{name: "data/" + journalFile}
-	stored, err := loadJournalFile(m, j.name)
-	if err == nil {
-		j.f, err = m.Open(j.name)
-	}
-	if err != nil {
-		return 0
-	}
-	defer j.f.Close()
-
-	j.units = stored.units
-	if u, _ := j.unit(dir); u != nil {
-		return u.point
+	if u := journal.ReadUnits(m, "data/"+journal.FileName)[dir]; u != nil {
+		return u.Point
 	}
 	return 0
 }

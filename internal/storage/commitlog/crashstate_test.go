@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog/framing"
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -129,7 +130,12 @@ func withOtherSequences(b []byte) (other []byte) {
 
 // dropAmendments leaves of the journal what release 0.6 reads.
 func dropAmendments(m *disk.Mem) error {
-	name := path.Join("data", journalFile)
+	const (
+		frameGroup = 4
+		unknown    = "\x06\x00" // begins amendments, and the frame for a clean stop that follows them
+	)
+
+	name := path.Join("data", journal.FileName)
 	b, _ := disk.ReadFile(m, name, disk.AnySize)
 
 	var old []byte
@@ -139,7 +145,7 @@ func dropAmendments(m *disk.Mem) error {
 			frame = framing.Append(nil, frameGroup, func(group []byte) []byte {
 				for rest := p[1:]; len(rest) > 0; {
 					inner, size := framing.Next(rest)
-					if _, _, ok := amendedName(inner); !ok && string(inner) != cleanPrefix {
+					if !bytes.HasPrefix(inner, []byte(unknown)) {
 						group = append(group, rest[:size]...)
 					}
 					rest = rest[size:]

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -72,7 +73,12 @@ func TestATornJournalDoesNotBringADeletedLogBack(t *testing.T) {
 
 	// The deletion has to be in a later sector than the unit that it ends.
 	err := d.checkpointNow(logs)
-	for start := d.journal.end; err == nil && d.journal.end < start+4096; {
+	size := func() int64 {
+		info, err := m.Stat("data/" + journal.FileName)
+		must(t, err)
+		return info.Size()
+	}
+	for start := size(); err == nil && size() < start+4096; {
 		err = d.checkpointNow(logs[1:])
 	}
 	if err := errors.Join(err, d.Delete(deletedID)); err != nil {
@@ -110,7 +116,7 @@ func failDeletion(t *testing.T) (*disk.Mem, *Dir, ID) {
 	appendOne(t, l, batch(t, plain(), 1, 2, 100), true)
 
 	m.Fail(func(o disk.Op, path string) error {
-		if o == disk.OpWrite && strings.HasSuffix(path, journalFile) {
+		if o == disk.OpWrite && strings.HasSuffix(path, journal.FileName) {
 			return disk.ErrFull
 		}
 		return nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
+	"maps"
 	"math"
 	"path"
 	"runtime"
@@ -17,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/commitlog/summaryfile"
@@ -117,6 +119,10 @@ type cacheHooks struct {
 
 func (h hooks) any() bool { return h != hooks{} }
 
+func (h hooks) journal() journal.Bugs {
+	return journal.Bugs{UnmarkedBase: h.unmarkedBase, OldRecent: h.oldRecent}
+}
+
 // Dir is one log directory. Run runs its goroutines. DESIGN.md has an overview.
 type Dir struct {
 	fs      disk.FS
@@ -124,9 +130,9 @@ type Dir struct {
 	opt     DirOptions
 	meta    Meta
 	lock    disk.Unlocker
-	journal *journal
+	journal *journal.Journal
 	wal     *wal.Log
-	recent  *journal // see recentFile
+	recent  *journal.Recent
 	metrics *metrics
 	cache   *TailCache
 	indexes *IndexCache
@@ -138,9 +144,10 @@ type Dir struct {
 	// rebooted reports that the page cache may have been lost after the logs were written.
 	rebooted bool
 
-	scrubber   *Scrubber
-	watermarks watermarks
-	load       loadCounters
+	scrubber       *Scrubber
+	watermarks     *journal.Watermarks
+	watermarkMoved atomic.Bool // some log has a high watermark to store
+	load           loadCounters
 
 	device         *iosched.Device
 	separateDevice func() *iosched.Device // of DirOptions.WALDir, once that exists
@@ -236,6 +243,7 @@ func OpenDir(f disk.FS, dir string, o DirOptions) (*Dir, error) {
 	d.checkpointDue = make(chan struct{}, 1)
 	d.scrubber = newScrubber(d)
 	d.metrics = newMetrics(dir, append(deviceMetrics(d), d.scrubber.collectors()...)...)
+	d.watermarks = journal.NewWatermarks(f, dir)
 	d.writeback.init()
 	d.flushes.cond.L = &d.flushes.mu
 	d.scratch.New = func() any { return &scratch{} }
@@ -247,8 +255,8 @@ func OpenDir(f disk.FS, dir string, o DirOptions) (*Dir, error) {
 	}
 	d.makeRoomToStart()
 	if err = d.metrics.register(o.Registerer); err == nil {
-		if d.journal, d.clean, err = openJournal(f, dir); err == nil {
-			d.rebooted = d.journal.rebooted() || d.withoutWAL()
+		if d.journal, d.clean, err = journal.Open(f, dir, journal.Options{MakeRoom: d.useBallast, Fail: d.fail, Bugs: d.hooks.journal()}); err == nil {
+			d.rebooted = d.journal.Rebooted() || d.withoutWAL()
 			err = d.begin()
 		}
 	}
@@ -258,8 +266,8 @@ func OpenDir(f disk.FS, dir string, o DirOptions) (*Dir, error) {
 	if err == nil {
 		err = d.startSeparateWAL()
 	}
-	if _, ok := errors.AsType[*syncError](err); ok {
-		d.noteUnsynced()
+	if _, ok := errors.AsType[*journal.SyncError](err); ok {
+		journal.NoteFailedSync(d.fs, d.path)
 	}
 	if err != nil {
 		d.Close()
@@ -331,14 +339,14 @@ func (d *Dir) upgrade() error {
 	for _, id := range d.Found() {
 		l := d.found[id.Dir()]
 		if l == nil {
-			u, err := d.journal.unit(id.Dir())
+			u, err := d.journal.Unit(id.Dir())
 			if err != nil {
 				return err
 			}
 			if u == nil { // not a partition of ours
 				continue
 			}
-			l = d.newLog(u.id)
+			l = d.newLog(u.ID)
 			l.adopt(u)
 		}
 		if l.store.made {
@@ -375,7 +383,7 @@ func (d *Dir) begin() error {
 	if err := d.findStrays(); err != nil {
 		return err
 	}
-	d.openRecent()
+	d.recent = journal.OpenRecent(d.fs, d.path, d.hooks.journal())
 	if !d.clean || d.separate.record.id != "" {
 		list, err := d.fs.List(d.path)
 		if err != nil {
@@ -396,12 +404,12 @@ func (d *Dir) begin() error {
 		for _, id := range ids {
 			seen[id.Dir()] = true
 		}
-		for name := range d.journal.units {
-			if id, ok := layout.ParseDir(name); ok && !seen[name] {
+		for _, id := range d.journal.Partitions() {
+			if !seen[id.Dir()] {
 				ids = append(ids, id)
 			}
 		}
-		if why := d.journal.lost; why != nil && len(ids) > 0 {
+		if why := d.journal.Lost(); why != nil && len(ids) > 0 {
 			d.opt.Logger.Error("the journal of the log directory is lost; every log is restored from its files, and no records are lost",
 				"event", "journal_lost", "directory", d.path, "logs", len(ids), "err", why)
 		}
@@ -410,8 +418,13 @@ func (d *Dir) begin() error {
 		}
 		d.restoreWatermarks()
 	}
-	if err := d.forgetUnsynced(); err != nil {
+	if err := journal.ForgetFailedSync(d.fs, d.path); err != nil {
 		return err
+	}
+	for _, l := range d.found {
+		if len(l.unread) > 0 {
+			d.unread = append(d.unread, l)
+		}
 	}
 	if err := d.renewRecent(); err != nil {
 		return err
@@ -429,7 +442,7 @@ func (d *Dir) recoverAll(ids []ID) error {
 		return err
 	}
 	defer old.Close()
-	unsynced := hasUnsynced(d.fs, d.path)
+	unsynced := journal.HasFailedSync(d.fs, d.path)
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var lacking error
@@ -447,14 +460,13 @@ func (d *Dir) recoverAll(ids []ID) error {
 				next++
 				mu.Unlock()
 				l := d.newLog(id)
-				u, err := d.journal.unit(id.Dir())
+				u, err := d.journal.Unit(id.Dir())
 				if err == nil {
 					if u != nil {
-						l.id = u.id
+						l.id = u.ID
 					}
-					recent, _ := d.recent.unit(id.Dir()) // it can be done without
 					l.unreplayed = shared[id.Dir()]
-					err = l.recover(u, recent)
+					err = l.recover(u, d.recent.Unit(id.Dir()))
 				}
 				if err == nil && unsynced {
 					err = l.flusher.rewrite()
@@ -484,7 +496,7 @@ func (d *Dir) recoverAll(ids []ID) error {
 	if err := d.Err(); err != nil {
 		return err
 	}
-	if err := d.journal.recovered(); err != nil {
+	if err := d.journal.Recovered(); err != nil {
 		return err
 	}
 	return d.retireWAL(old, shared)
@@ -537,7 +549,7 @@ func (d *Dir) Fail(err error) { _ = d.fail(err) }
 // fail stops the directory and returns its first error.
 func (d *Dir) fail(err error) error {
 	if d.failure.CompareAndSwap(nil, &err) {
-		d.noteUnsynced()
+		journal.NoteFailedSync(d.fs, d.path)
 		d.opt.Logger.Error("log directory failed; its partitions are offline", "event", "log_dir_failed", "directory", d.path, "err", err)
 		close(d.failed)
 	}
@@ -560,13 +572,9 @@ func (d *Dir) Usage() (total, free int64) {
 // open or not. A topic id is zero if nothing tells it.
 func (d *Dir) Found() []ID {
 	seen := map[string]ID{}
-	d.journal.mu.Lock()
-	for name := range d.journal.units {
-		if id, ok := layout.ParseDir(name); ok {
-			seen[name] = id
-		}
+	for _, id := range d.journal.Partitions() {
+		seen[id.Dir()] = id
 	}
-	d.journal.mu.Unlock()
 	if list, err := d.fs.List(d.path); err == nil {
 		for _, e := range list {
 			if id, ok := layout.ParseDir(e.Name()); ok && e.IsDir() {
@@ -584,8 +592,8 @@ func (d *Dir) Found() []ID {
 		d.mu.Unlock()
 		if l != nil {
 			id = l.id
-		} else if u, err := d.journal.unit(name); err == nil && u != nil {
-			id = u.id
+		} else if u, err := d.journal.Unit(name); err == nil && u != nil {
+			id = u.ID
 		}
 		out = append(out, id)
 	}
@@ -598,13 +606,7 @@ func (d *Dir) Has(id ID) bool {
 	d.mu.Lock()
 	known := d.logs[name] != nil || d.found[name] != nil
 	d.mu.Unlock()
-	if known {
-		return true
-	}
-	d.journal.mu.Lock()
-	_, known = d.journal.units[name]
-	d.journal.mu.Unlock()
-	return known
+	return known || d.journal.Has(name)
 }
 
 // Len returns the number of open logs.
@@ -643,12 +645,12 @@ func (d *Dir) Open(id ID, o Options, onFlush func(flushedEnd int64)) (*Log, erro
 	back := false
 	if l == nil {
 		l = d.newLog(id)
-		u, err := d.journal.unit(name)
+		u, err := d.journal.Unit(name)
 		if err != nil {
 			return nil, storageError(err)
 		}
 		if u != nil {
-			l.id = u.id
+			l.id = u.ID
 			l.adopt(u)
 		} else if back, err = d.takeBack(l); err != nil {
 			l.setFailure(err)
@@ -722,7 +724,7 @@ func (d *Dir) lookAtDamage(l *Log) (*Log, error) {
 		u := l.unit()
 		l.mu.Unlock()
 		l.close()
-		l = d.newLog(u.id)
+		l = d.newLog(u.ID)
 		if err := l.reread(u); err != nil {
 			return nil, err
 		}
@@ -750,6 +752,13 @@ func (d *Dir) all() iter.Seq[*Log] {
 	}
 }
 
+// loaded returns the open logs, and those that were recovered and are not open.
+func (d *Dir) loaded() []*Log {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.AppendSeq(slices.Collect(maps.Values(d.logs)), maps.Values(d.found))
+}
+
 // Delete removes a partition's log, whether it is open or not. Its directory is renamed
 // immediately, and removed after Options.FileDeleteDelayMs. Deleting a partition that does not
 // exist is not an error.
@@ -763,26 +772,21 @@ func (d *Dir) Close() error {
 		return nil
 	}
 	d.closed = true
-	logs := make([]*Log, 0, len(d.logs)+len(d.found))
-	for _, l := range d.logs {
-		logs = append(logs, l)
-	}
-	for _, l := range d.found {
-		logs = append(logs, l)
-	}
 	d.mu.Unlock()
-	for _, l := range logs {
+	for _, l := range d.loaded() {
 		l.close()
 	}
 	d.indexes.detach(d)
 	d.wal.Close()
 	d.dropUnusedWAL()
 	d.closeSeparateWAL()
-	if d.journal != nil && d.journal.f != nil {
-		d.journal.f.Close()
+	if d.journal != nil {
+		d.journal.Close()
 	}
-	d.closeRecent()
-	d.watermarks.close()
+	if d.recent != nil {
+		d.recent.Close()
+	}
+	d.watermarks.Close()
 	d.metrics.unregister()
 	return d.lock.Unlock()
 }
@@ -828,15 +832,7 @@ func (d *Dir) stop() error {
 		return err
 	}
 	d.takeOut(time.Time{})
-	var logs []*Log
-	d.mu.Lock()
-	for _, l := range d.logs {
-		logs = append(logs, l)
-	}
-	for _, l := range d.found {
-		logs = append(logs, l)
-	}
-	d.mu.Unlock()
+	logs := d.loaded()
 	for _, l := range logs {
 		l.seal()
 	}
@@ -862,7 +858,7 @@ func (d *Dir) stop() error {
 	if err := d.removeWAL(); err != nil {
 		return fmt.Errorf("remove the write-ahead log of %s: %w", d.path, err)
 	}
-	if err := d.journal.markClean(); err != nil {
+	if err := d.journal.MarkClean(); err != nil {
 		return fmt.Errorf("mark %s clean: %w", d.path, err)
 	}
 	return nil

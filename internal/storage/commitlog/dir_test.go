@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/code"
-	"github.com/klamm/klamm/internal/storage/commitlog/framing"
-	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -300,34 +298,6 @@ func TestDeleteAndTopicIDs(t *testing.T) {
 	}
 }
 
-// A process is killed before it has synced the journal, and then the machine goes down at the next start.
-func TestTheJournalSurvivesAKillAndThenAPowerFailure(t *testing.T) {
-	for seed := range uint64(100) {
-		m := disk.NewMem(seed)
-		initDir(t, m, "data")
-		j, _, err := openJournal(m, "data")
-		if err == nil {
-			err = j.recovered()
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := j.f.WriteAt(framing.Append(nil, frameGroup, func(b []byte) []byte {
-			return framing.Append(b, frameUnit, func(b []byte) []byte {
-				return appendUnit(b, &unit{id: ID{Topic: strings.Repeat("t", 200)}, segs: make([]layout.Segment, 100)})
-			})
-		}), j.end); err != nil {
-			t.Fatal(err)
-		}
-		m.PowerOffAfter(int64(1 + seed%4))
-		_, _, _ = openJournal(m, "data")
-		m.Crash()
-		if j, _, err = openJournal(m, "data"); err != nil || j.lost != nil || !j.rebooted() {
-			t.Fatalf("seed %d: %v, lost: %v, rebooted: %v", seed, err, j.lost, j.rebooted())
-		}
-	}
-}
-
 func TestNoDirectoryIDLooksLikeAFlag(t *testing.T) {
 	for range 10_000 {
 		id := NewDirectoryID()
@@ -363,5 +333,20 @@ func TestSealedSegmentsAreClosedOnceTheyAreSynced(t *testing.T) {
 	}
 	if len(l.store.segs) != 10 || open != 3 {
 		t.Errorf("%d of %d segments are open, want the active one and 2 more", open, len(l.store.segs))
+	}
+}
+
+func TestMetaPropertiesAreWrittenOnlyIfTheyCanBeRead(t *testing.T) {
+	f := disk.NewRAM()
+	longest := strings.Repeat("x", maxMeta+1-len(Meta{ClusterID: "x"}.text()))
+
+	if err := InitDir(f, "data", Meta{ClusterID: longest + "x"}); err == nil {
+		t.Error("a file above the limit was written")
+	}
+	if err := InitDir(f, "data", Meta{ClusterID: longest}); err != nil {
+		t.Fatal(err)
+	}
+	if m, err := ReadMeta(f, "data"); err != nil || m.ClusterID != longest {
+		t.Errorf("a file at the limit was not read: %v", err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -24,9 +25,35 @@ func longNamedLogs(t *testing.T, d *Dir) (logs []*Log) {
 	return logs
 }
 
+// unsyncedJournalFS leaves out the fsyncs of the journal once skip is set.
+type unsyncedJournalFS struct {
+	disk.FS
+	skip bool
+}
+
+func (f *unsyncedJournalFS) Open(name string) (disk.File, error) {
+	file, err := f.FS.Open(name)
+	if err != nil || !strings.HasSuffix(name, journal.FileName) {
+		return file, err
+	}
+	return unsyncedJournal{file, f}, nil
+}
+
+type unsyncedJournal struct {
+	disk.File
+	fs *unsyncedJournalFS
+}
+
+func (f unsyncedJournal) Sync() error {
+	if f.fs.skip {
+		return nil
+	}
+	return f.File.Sync()
+}
+
 func failJournalSyncs(m *disk.Mem) {
 	m.Fail(func(op disk.Op, name string) error {
-		if op == disk.OpSync && strings.HasSuffix(name, journalFile) {
+		if op == disk.OpSync && strings.HasSuffix(name, journal.FileName) {
 			return disk.ErrIO
 		}
 		return nil
@@ -46,7 +73,7 @@ func TestTheJournalSurvivesItsFailedFsyncAndThenAPowerFailure(t *testing.T) {
 		},
 		"at the start after a kill": func(t *testing.T, m *disk.Mem, d *Dir) {
 			logs := longNamedLogs(t, d)
-			d.journal.volatile = true // the process ends between the write and its fsync
+			d.fs.(*unsyncedJournalFS).skip = true // the process ends between the write and its fsync
 			_ = d.checkpointNow(logs)
 			d.Close()
 
@@ -60,7 +87,7 @@ func TestTheJournalSurvivesItsFailedFsyncAndThenAPowerFailure(t *testing.T) {
 			for seed := range uint64(10) {
 				m := disk.NewMem(seed)
 				initDir(t, m, "data")
-				fail(t, m, openTestDir(t, m, "data", DirOptions{}))
+				fail(t, m, openTestDir(t, &unsyncedJournalFS{FS: m}, "data", DirOptions{}))
 				m.Fail(nil)
 
 				d := openTestDir(t, m, "data", DirOptions{})
@@ -70,8 +97,8 @@ func TestTheJournalSurvivesItsFailedFsyncAndThenAPowerFailure(t *testing.T) {
 				m.Crash()
 
 				d = openTestDir(t, m, "data", DirOptions{})
-				if d.journal.lost != nil || !d.rebooted || len(d.journal.units) != 8 {
-					t.Fatalf("seed %d: lost: %v, rebooted: %v, units: %d", seed, d.journal.lost, d.rebooted, len(d.journal.units))
+				if d.journal.Lost() != nil || !d.rebooted || len(d.journal.Partitions()) != 8 {
+					t.Fatalf("seed %d: lost: %v, rebooted: %v, units: %d", seed, d.journal.Lost(), d.rebooted, len(d.journal.Partitions()))
 				}
 				d.Close()
 			}
@@ -89,7 +116,7 @@ func TestADirectoryOpensAfterAFailedFsyncWithoutRoomForASecondJournal(t *testing
 	d.Close()
 
 	m.Fail(func(op disk.Op, name string) error {
-		if op == disk.OpWrite && strings.HasSuffix(name, journalFile+".tmp") {
+		if op == disk.OpWrite && strings.HasSuffix(name, journal.FileName+".tmp") {
 			return disk.ErrFull
 		}
 		return nil
@@ -97,7 +124,7 @@ func TestADirectoryOpensAfterAFailedFsyncWithoutRoomForASecondJournal(t *testing
 	d = openTestDir(t, m, "data", DirOptions{})
 	defer d.Close()
 
-	if _, err := m.Stat("data/" + journalFile + ".tmp"); err == nil || len(d.Found()) != len(logs) {
+	if _, err := m.Stat("data/" + journal.FileName + ".tmp"); err == nil || len(d.Found()) != len(logs) {
 		t.Errorf("the unfinished journal is left (%v), or logs are missing in %v", err, d.Found())
 	}
 }

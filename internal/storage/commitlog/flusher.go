@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"fmt"
+	"io"
 	"sync"
 	"time"
 
@@ -261,5 +262,36 @@ func (lf *logFlusher) nameAll() error {
 		s.dirSynced = true
 	}
 	lf.store.st.Unlock()
+	return nil
+}
+
+// rewrite writes everything again that the journal does not call durable, and syncs it.
+func (lf *logFlusher) rewrite() error {
+	buf := make([]byte, 256<<10)
+	for _, s := range lf.store.segs {
+		if s.synced >= s.size {
+			continue
+		}
+		h, err := lf.store.acquire(s)
+		if err != nil {
+			return err
+		}
+		for at := s.synced; at < s.size && err == nil; {
+			var n int
+			if n, err = h.f.ReadAt(buf[:min(int64(len(buf)), s.size-at)], at); n > 0 {
+				_, err = h.f.WriteAt(buf[:n], at)
+				at += int64(n)
+			} else if err == nil {
+				err = io.ErrUnexpectedEOF
+			}
+		}
+		if err == nil {
+			err = h.f.Sync()
+		}
+		h.release()
+		if err != nil {
+			return lf.d.fail(err)
+		}
+	}
 	return nil
 }

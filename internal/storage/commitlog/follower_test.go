@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -125,7 +126,7 @@ func TestALostJournalIsAScan(t *testing.T) {
 	}
 	for name, spoil := range map[string]func(f disk.File){
 		"lost": func(disk.File) {
-			if err := m.Remove("data/" + journalFile); err != nil {
+			if err := m.Remove("data/" + journal.FileName); err != nil {
 				t.Fatal(err)
 			}
 		},
@@ -151,7 +152,7 @@ func TestALostJournalIsAScan(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f, err := m.Open("data/" + journalFile)
+			f, err := m.Open("data/" + journal.FileName)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -100,7 +101,7 @@ func TestALogWithGapsIsReadAndRecoveredWhole(t *testing.T) {
 	}
 	reopen() // by the journal
 	_ = d.Close()
-	if err := m.Remove("data/" + journalFile); err != nil {
+	if err := m.Remove("data/" + journal.FileName); err != nil {
 		t.Fatal(err)
 	}
 	reopen() // by the files alone

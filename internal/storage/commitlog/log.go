@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
@@ -52,7 +53,7 @@ type Log struct {
 	txns    txnIndex
 	onRoll  func()
 	pending bool // a checkpoint was requested
-	hwKept  bool // the high watermark belongs in watermarksFile
+	hwKept  bool // the high watermark belongs in journal.WatermarksFile
 	hwMoved bool // and has moved since it was written there
 }
 
@@ -299,27 +300,29 @@ func (l *Log) install(state logState) {
 }
 
 // adopt takes the log's state from a unit of the journal, without opening a file.
-func (l *Log) adopt(u *unit) {
+func (l *Log) adopt(u *journal.Unit) {
 	state := l.state()
 	state.restore(u, &l.prod, l.dir())
 	l.install(state)
 	l.countProducers()
 
-	l.amended = u.basePoint >= 0 && (u.basePoint != u.point || u.incomplete())
-	if u.basePoint >= 0 {
-		l.base = &unitBase{point: u.basePoint, segs: state.segs, credit: u.elements()}
+	l.amended = u.BasePoint >= 0 && (u.BasePoint != u.Point || u.Incomplete())
+	if u.BasePoint >= 0 {
+		l.base = &unitBase{point: u.BasePoint, segs: state.segs, credit: u.Elements()}
 		l.journaled.Store(l.base)
 	}
 }
 
 // recover reads the log above the recovery point of u. If u is nil or out of date, it reads the segments that have no summary.
 // If the process was killed, recent is what it has noted last, or nil. Then only what follows is read.
-func (l *Log) recover(u, recent *unit) error { return l.recoverWith(l.newRecovery(), u, recent) }
+func (l *Log) recover(u, recent *journal.Unit) error {
+	return l.recoverWith(l.newRecovery(), u, recent)
+}
 
 // reread is recover for a log in which every segment has to be read.
-func (l *Log) reread(u *unit) error {
+func (l *Log) reread(u *journal.Unit) error {
 	r := l.newRecovery()
-	r.reread, u.segs = true, nil
+	r.reread, u.Segments = true, nil
 	return l.recoverWith(r, u, nil)
 }
 
@@ -330,7 +333,7 @@ func (l *Log) newRecovery() *recovery {
 	}
 }
 
-func (l *Log) recoverWith(r *recovery, u, recent *unit) error {
+func (l *Log) recoverWith(r *recovery, u, recent *journal.Unit) error {
 	err := r.run(u, recent)
 
 	// Also after an error, so that close finds the files that were opened.

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"slices"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/commitlog/leaderepoch"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 )
@@ -32,31 +33,31 @@ type logState struct {
 }
 
 // restore sets the state and prod to what a unit of the journal says, without opening a file.
-func (ls *logState) restore(u *unit, prod *producer.Table, dir partitionDir) {
-	ls.start, ls.flushed, ls.end = u.start, u.point, u.point
-	ls.hw = min(max(u.hw, u.start), u.point)
-	ls.eps = u.eps
-	ls.gen = u.gen
-	for _, us := range u.segs {
+func (ls *logState) restore(u *journal.Unit, prod *producer.Table, dir partitionDir) {
+	ls.start, ls.flushed, ls.end = u.Start, u.Point, u.Point
+	ls.hw = min(max(u.HighWatermark, u.Start), u.Point)
+	ls.eps = u.Epochs
+	ls.gen = u.Gen
+	for _, us := range u.Segments {
 		s := restoredSegment(us)
-		s.last = u.last // of the last one
+		s.last = u.Last // of the last one
 		ls.segs = append(ls.segs, s)
 	}
-	ls.made, ls.durable = len(u.segs) > 0, len(u.segs) > 0
-	prod.Restore(u.prod, u.idle)
-	ls.txns = txnIndex{firstOpen: prod.FirstOpen(), ended: u.ended, aborted: u.aborted, storedTo: u.storedTo, longest: u.longest}
-	ls.cleaned.to, ls.cleaned.at, ls.cleaned.purges.end = u.cleaned, u.cleanedAt, u.purged
+	ls.made, ls.durable = len(u.Segments) > 0, len(u.Segments) > 0
+	prod.Restore(u.Producers, u.Idle)
+	ls.txns = txnIndex{firstOpen: prod.FirstOpen(), ended: u.Ended, aborted: u.Aborted, storedTo: u.StoredTo, longest: u.Longest}
+	ls.cleaned.to, ls.cleaned.at, ls.cleaned.purges.end = u.Cleaned, u.CleanedAt, u.Purged
 	var bad []*Damage
-	for _, b := range u.bad {
-		if b.file == undecidedFile {
+	for _, b := range u.Damage {
+		if b.File == undecidedFile {
 			continue
 		}
 
-		d := &Damage{From: b.from, To: b.to, Path: dir.path(b.file), Position: b.pos, Bytes: b.bytes, tail: b.tail}
+		d := &Damage{From: b.From, To: b.To, Path: dir.path(b.File), Position: b.Pos, Bytes: b.Bytes, tail: b.Tail}
 		if d.tail {
-			d.undecided = undecidedBefore(u.bad, d.From)
+			d.undecided = undecidedBefore(u.Damage, d.From)
 		}
-		if i := slices.IndexFunc(ls.segs, func(s *segment) bool { return s.LogName() == b.file }); i >= 0 {
+		if i := slices.IndexFunc(ls.segs, func(s *segment) bool { return s.LogName() == b.File }); i >= 0 {
 			d.seg = ls.segs[i]
 		}
 		bad = append(bad, d)

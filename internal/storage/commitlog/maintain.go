@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/cadence"
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -87,7 +88,7 @@ func (d *Dir) poke() {
 // moveAside renames a log's directory.
 func (d *Dir) moveAside(l *Log, why string) error {
 	name := l.name()
-	var u *unit
+	var u *journal.Unit
 	if why != deleted {
 		u = d.finish(l)
 	}
@@ -104,8 +105,8 @@ func (d *Dir) moveAside(l *Log, why string) error {
 		_, err := d.fs.Stat(path.Join(d.path, name))
 		made = err == nil
 	}
-	err := d.noteGone(name)
-	d.forgetRecent(name)
+	err := d.journal.Remove(name)
+	d.recent.Remove(name)
 	if err != nil || !made {
 		return err
 	}
@@ -116,7 +117,7 @@ func (d *Dir) moveAside(l *Log, why string) error {
 		_, _ = rand.Read(tag)
 	}
 	if u != nil { // it can be done without
-		b, _ := d.appendEntry(nil, u)
+		b := journal.Entry(u, d.hooks.journal())
 		_ = disk.PutFile(d.fs, l.path(unitFile), b, func(disk.File) error { return nil })
 	}
 	aside := path.Join(d.path, asideName(l.id, tag, suffix))

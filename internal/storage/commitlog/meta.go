@@ -44,10 +44,6 @@ var kafkaFiles = []string{
 	"cleaner-offset-checkpoint", ".kafka_cleanshutdown", "bootstrap.checkpoint",
 }
 
-// ErrForeign is wrapped when a directory belongs to somebody else: another cluster,
-// another node, a newer format, or Apache Kafka. Nothing in it has been touched.
-var ErrForeign = errors.New("the log directory is not ours")
-
 // NewDirectoryID draws a directory id. Its text (base64url) never begins with a dash: a command line
 // would take that for a flag.
 func NewDirectoryID() (id [16]byte) {
@@ -214,3 +210,7 @@ func refuseUnknown(f disk.FS, dir string) error {
 	}
 	return nil
 }
+
+// ErrForeign is wrapped when a directory belongs to somebody else: another cluster,
+// another node, a newer format, or Apache Kafka. Nothing in it has been touched.
+var ErrForeign = layout.ErrForeign

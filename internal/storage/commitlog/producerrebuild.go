@@ -53,18 +53,18 @@ func (l *Log) origins(to int64) iter.Seq2[origin, error] {
 // journalOrigin returns the snapshot in the journal, if the log still has its place and that is not after offset to. A follower
 // mostly truncates right after a start, so this spares it the rest of a large segment.
 func (l *Log) journalOrigin(to int64) (origin, bool) {
-	u, err := l.d.journal.unit(l.name())
-	if err != nil || u == nil || u.point > to || len(u.segs) == 0 {
+	u, err := l.d.journal.Unit(l.name())
+	if err != nil || u == nil || u.Point > to || len(u.Segments) == 0 {
 		return origin{}, false
 	}
 
 	// A truncation before the unit's point has removed its last segment or shortened it, and a shortened one never grows again.
-	last := u.segs[len(u.segs)-1]
+	last := u.Segments[len(u.Segments)-1]
 	i := l.store.segs.search(last.Base)
 	if i < 0 || l.store.segs[i].SegmentID != last.SegmentID || l.store.segs[i].size < last.Size {
 		return origin{}, false
 	}
-	return origin{Snapshot: summaryfile.Snapshot{Producers: u.prod, Idle: u.idle}, segment: i, pos: last.Size, offset: u.point}, true
+	return origin{Snapshot: summaryfile.Snapshot{Producers: u.Producers, Idle: u.Idle}, segment: i, pos: last.Size, offset: u.Point}, true
 }
 
 // truncatedProducers returns a function that takes the producers' state back to offset to. Nothing changes before it is called,

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 )
 
 // purge writes and cleans until something more was purged, and reports whether that happened.
@@ -61,7 +62,7 @@ func TestPurgesAreKnownAfterEveryKindOfRestart(t *testing.T) {
 		}
 		c.d.Close()
 		if how == "no journal" {
-			_ = c.m.Remove("data/" + journalFile)
+			_ = c.m.Remove("data/" + journal.FileName)
 		}
 		c.m.Crash()
 		c.start(t)

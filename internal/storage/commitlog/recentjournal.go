@@ -2,74 +2,21 @@ package commitlog
 
 import (
 	"context"
-	"errors"
-	"io/fs"
-	"path"
 
-	"github.com/klamm/klamm/internal/storage/commitlog/framing"
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
-
-// recentFile is a second journal, which says what logs contain even if it is not durable yet. A process
-// that is killed loses nothing that it wrote, so the next one needs to read only what was appended after
-// a log's last unit. The file is never synced, and means nothing once the page cache may have been lost.
-const recentFile = "klamm.recent"
-
-// openRecent opens what the last process has noted. That is nothing if the machine went down since, or if
-// the system cannot tell.
-func (d *Dir) openRecent() {
-	j := &journal{fs: d.fs, name: path.Join(d.path, recentFile), boot: d.fs.CacheID(d.path), volatile: true, units: map[string]unitRef{}}
-	d.recent = j
-	if j.boot == "" {
-		return
-	}
-	l, err := loadJournalFile(j.fs, j.name)
-	if err != nil || l.boot != j.boot && !d.hooks.oldRecent {
-		return
-	}
-	if j.f, err = j.fs.Open(j.name); err == nil {
-		j.end, j.units, j.live = l.end, l.units, l.live
-	}
-}
 
 // renewRecent replaces what the last process has noted by what recovery has found. Otherwise a log that
 // has changed since could grow until it looks like before.
 func (d *Dir) renewRecent() error {
-	var b []byte
-	units := map[string]unitRef{}
-	for name, l := range d.found {
-		if len(l.unread) > 0 {
-			d.unread = append(d.unread, l)
+	return d.recent.Reset(func(yield func(*journal.Unit) bool) {
+		for _, l := range d.found {
+			if l.failure() == nil && l.sinceUnit >= l.recentStep()/recentPart && !yield(l.unit()) {
+				return
+			}
 		}
-		if l.failure() == nil && l.sinceUnit >= l.recentStep()/recentPart {
-			entry, baseSize := d.appendEntry(nil, l.unit())
-			placeEntry(units, name, len(b), baseSize, len(entry))
-			b = append(b, entry...)
-		}
-	}
-	j := d.recent
-	if len(units) > 0 && j.boot != "" && j.replace(b, units) == nil {
-		return nil
-	}
-	d.closeRecent()
-	if err := d.fs.Remove(j.name); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
-}
-
-// closeRecent closes the file, which does not count any more. The next unit creates another.
-func (d *Dir) closeRecent() {
-	j := d.recent
-	if j == nil {
-		return
-	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.f != nil {
-		j.f.Close()
-	}
-	j.f, j.units, j.live = nil, map[string]unitRef{}, 0
+	})
 }
 
 // recentStep is how many bytes are appended before the log is noted again. mu is held.
@@ -99,13 +46,12 @@ func (d *Dir) noteRecents() {
 	}
 }
 
-// noteRecent notes what the log contains, if this part of recentStep was appended since the last time. It
-// ignores errors, because a start can do without.
+// noteRecent notes what the log contains, if this part of recentStep was appended since the last time.
 func (l *Log) noteRecent(part int64) {
-	j := l.d.recent
-	if j.boot == "" {
+	if !l.d.recent.Enabled() {
 		return
 	}
+
 	l.mu.Lock()
 	if l.sinceRecent < l.recentStep()/part {
 		l.mu.Unlock()
@@ -114,29 +60,8 @@ func (l *Log) noteRecent(part int64) {
 	u := l.unit()
 	l.sinceRecent = 0
 	l.mu.Unlock()
-	b, baseSize := l.d.appendEntry(nil, u)
-	units := map[string]unitRef{}
-	placeEntry(units, l.name(), 0, baseSize, len(b))
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	switch {
-	case l.deleted():
-	case j.f == nil:
-		_ = j.replace(b, units)
-	case j.note(b, units) == nil && j.bloated():
-		_ = j.compact()
-	}
-}
 
-// forgetRecent removes a deleted log from what is noted.
-func (d *Dir) forgetRecent(name string) {
-	j := d.recent
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if _, ok := j.units[name]; ok {
-		gone := framing.Append(nil, frameGone, func(b []byte) []byte { return append(b, name...) })
-		_ = j.note(gone, goneRefs(name))
-	}
+	l.d.recent.Note(u, l.deleted)
 }
 
 // unread is a part of a segment that klamm.recent describes and the journal does not.
@@ -176,19 +101,19 @@ func (ss *segmentStore) check(ctx context.Context, u unread) {
 
 // confirms reports whether the last batch that u describes is where it says. If it is not, somebody
 // copied or restored files while the broker ran.
-func (p partitionDir) confirms(u *unit) bool {
-	n := len(u.segs)
-	if n == 0 || u.segs[n-1].Size == 0 {
+func (p partitionDir) confirms(u *journal.Unit) bool {
+	n := len(u.Segments)
+	if n == 0 || u.Segments[n-1].Size == 0 {
 		return true
 	}
-	s := u.segs[n-1]
+	s := u.Segments[n-1]
 	f, err := p.d.fs.Open(p.path(s.LogName()))
 	if err != nil {
 		return false
 	}
 	defer f.Close()
-	w := p.d.walk(f, u.last, s.Base, s.Size, 64<<10)
+	w := p.d.walk(f, u.Last, s.Base, s.Size, 64<<10)
 	defer w.close()
 	b, err := w.batch()
-	return err == nil && b.Check() == nil && u.last+int64(b.Size()) == s.Size && b.NextOffset() == u.point
+	return err == nil && b.Check() == nil && u.Last+int64(b.Size()) == s.Size && b.NextOffset() == u.Point
 }

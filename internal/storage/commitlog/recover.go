@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -42,7 +43,7 @@ type recovery struct {
 }
 
 // run implements Log.recover.
-func (r *recovery) run(u, recent *unit) error {
+func (r *recovery) run(u, recent *journal.Unit) error {
 	have, err := r.dir.contents()
 	absent := errors.Is(err, fs.ErrNotExist)
 	if absent && u == nil {
@@ -56,21 +57,21 @@ func (r *recovery) run(u, recent *unit) error {
 			return err
 		}
 	}
-	if u != nil && u.gen < have.mark.Since {
-		u = &unit{id: u.id, start: have.mark.Start, point: have.mark.Start, hw: have.mark.Start} // the log was emptied since
+	if u != nil && u.Gen < have.mark.Since {
+		u = &journal.Unit{ID: u.ID, Start: have.mark.Start, Point: have.mark.Start, HighWatermark: have.mark.Start} // the log was emptied since
 	}
 	known := u != nil
 	if !known {
 		r.dir.id.TopicID = have.mark.Topic
-		if u = (&unit{id: *r.dir.id}); len(have.segments) > 0 {
-			u.start = have.segments[0].Base
+		if u = (&journal.Unit{ID: *r.dir.id}); len(have.segments) > 0 {
+			u.Start = have.segments[0].Base
 		}
 	}
-	start := u.start
+	start := u.Start
 	if have.marked && !r.dir.d.hooks.noMark {
 		start = have.mark.Start
 	}
-	if u.void { // Klamm 0.2 was emptying the log
+	if u.Void { // Klamm 0.2 was emptying the log
 		have.segments, have.replaced = nil, append(have.replaced, have.segments...)
 	}
 	for len(have.segments) > 1 && have.segments[1].Base <= start {
@@ -81,12 +82,12 @@ func (r *recovery) run(u, recent *unit) error {
 			return err
 		}
 	}
-	r.committed = u.hw
+	r.committed = u.HighWatermark
 	if known {
-		r.known, r.durable = u.segs, u.point // a later start does not say that the records before it were synced
+		r.known, r.durable = u.Segments, u.Point // a later start does not say that the records before it were synced
 		for _, f := range have.segments {
 			switch {
-			case f.Gen <= u.gen:
+			case f.Gen <= u.Gen:
 			case f.Until > 0: // written by a cleaner, and durable; a truncation may have come before
 				r.durable = max(start, f.Until)
 			default: // a truncation may have begun it, and the records from there on are others
@@ -97,7 +98,7 @@ func (r *recovery) run(u, recent *unit) error {
 	if entries := r.unreplayed; len(entries) > 0 {
 		topic := have.mark.Topic
 		if topic == ([16]byte{}) {
-			topic = u.id.TopicID
+			topic = u.ID.TopicID
 		}
 		// The names that decide what counts may not be durable, and the entries will soon be gone.
 		if err := r.dir.d.fs.SyncDir(path.Clean(r.dir.path(""))); err != nil && !absent {
@@ -105,23 +106,23 @@ func (r *recovery) run(u, recent *unit) error {
 		}
 		// Records before the log's start are needed too. Without them, a segment has a hole that
 		// looks like damage.
-		durable, err := r.dir.replay(entries, have.segments, topic, min(r.durable, u.point))
+		durable, err := r.dir.replay(entries, have.segments, topic, min(r.durable, u.Point))
 		if err != nil {
 			return err
 		}
 		r.durable = max(r.durable, durable)
 	}
-	point := u.point
-	if recent != nil && recent.gen >= have.mark.Since && recent.id.TopicID == have.mark.Topic && (!known || recent.point > u.point) &&
-		recent.describes(have.segments, start) && r.dir.confirms(recent) {
+	point := u.Point
+	if recent != nil && recent.Gen >= have.mark.Since && recent.ID.TopicID == have.mark.Topic && (!known || recent.Point > u.Point) &&
+		describes(recent, have.segments, start) && r.dir.confirms(recent) {
 		u = recent
-	} else if !u.describes(have.segments, start) {
-		u.forgetContents()
-		if u.point = start; len(have.segments) > 0 {
-			u.point = min(start, have.segments[0].Base)
+	} else if !describes(u, have.segments, start) {
+		u.ForgetContents()
+		if u.Point = start; len(have.segments) > 0 {
+			u.Point = min(start, have.segments[0].Base)
 		}
 	}
-	if have.seeded && len(u.segs) == 0 {
+	if have.seeded && len(u.Segments) == 0 {
 		first := start
 		if len(have.segments) > 0 {
 			first = have.segments[0].Base
@@ -131,10 +132,10 @@ func (r *recovery) run(u, recent *unit) error {
 			return err
 		}
 		if len(seeded) > 0 { // otherwise the seed is for another offset, and the journal may know more
-			u.prod = seeded
+			u.Producers = seeded
 		}
 	}
-	u.start = min(start, u.point)
+	u.Start = min(start, u.Point)
 	r.state.restore(u, &r.prod, r.dir)
 	r.state.made = !absent
 	r.state.durable = len(r.known) > 0
@@ -190,14 +191,6 @@ func (r *recovery) readAll(files []segmentFile) error {
 	return nil
 }
 
-// forgetContents leaves of a unit what holds even if the segments have changed since.
-func (u *unit) forgetContents() {
-	u.segs, u.eps, u.bad = nil, nil, nil
-	u.prod, u.idle = nil, nil
-	u.ended, u.aborted = nil, nil
-	u.storedTo, u.longest = 0, 0
-}
-
 // finish sets the offsets once the segments are read. start is where the log begins.
 func (r *recovery) finish(mark layout.StartMark, start int64) error {
 	if r.state.end < r.durable {
@@ -247,21 +240,21 @@ func (r *recovery) finish(mark layout.StartMark, start int64) error {
 	return nil
 }
 
-// describes reports whether the unit belongs to the log that files make up. Segments below start
-// may be missing.
-func (u *unit) describes(files []segmentFile, start int64) bool {
-	for len(u.segs) > 1 && u.segs[1].Base <= start {
-		u.segs = u.segs[1:]
+// describes reports whether a unit belongs to the log that files make up. Segments below start may be missing, so it removes
+// them from the unit.
+func describes(u *journal.Unit, files []segmentFile, start int64) bool {
+	for len(u.Segments) > 1 && u.Segments[1].Base <= start {
+		u.Segments = u.Segments[1:]
 	}
-	if len(u.segs) > len(files) {
+	if len(u.Segments) > len(files) {
 		return false
 	}
-	for i, s := range u.segs {
+	for i, s := range u.Segments {
 		if files[i].SegmentID != s.SegmentID || files[i].size < s.Size {
 			return false
 		}
 	}
-	return len(files) == len(u.segs) || files[len(u.segs)].Base >= u.point && (len(u.segs) > 0 || files[0].Base == u.point)
+	return len(files) == len(u.Segments) || files[len(u.Segments)].Base >= u.Point && (len(u.Segments) > 0 || files[0].Base == u.Point)
 }
 
 // scan reads the first of files, above what the journal knows. bad is the reason why the log has

@@ -86,11 +86,11 @@ func (d *Dir) detach(id ID) (*Log, error) {
 	d.mu.Unlock()
 	if l == nil {
 		l = d.newLog(id)
-		u, err := d.journal.unit(name)
+		u, err := d.journal.Unit(name)
 		if err != nil {
 			return nil, err
 		}
-		l.store.made = u != nil && len(u.segs) > 0
+		l.store.made = u != nil && len(u.Segments) > 0
 	}
 	return l, nil
 }

@@ -50,7 +50,7 @@ func (d *Dir) recoverAgain(failed *Log) *Log {
 	failed.close()
 	l := d.newLog(failed.id)
 	l.unreplayed = failed.unreplayed
-	u, err := d.journal.unit(l.name())
+	u, err := d.journal.Unit(l.name())
 	if err == nil {
 		err = l.recover(u, nil)
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 )
 
@@ -17,7 +18,7 @@ func TestHowFarACleaningHasLookedIsKnownWithoutTheJournal(t *testing.T) {
 	}
 
 	c.d.Close()
-	_ = c.m.Remove("data/" + journalFile)
+	_ = c.m.Remove("data/" + journal.FileName)
 	c.m.Crash()
 	c.start(t)
 

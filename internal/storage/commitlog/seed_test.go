@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -21,10 +22,10 @@ func retryDeletedBatch(t *testing.T, o Options) {
 	id := ID{Topic: "t", TopicID: [16]byte{1}}
 	reopen := func(t *testing.T, f *disk.Mem) *Log {
 		f = f.Clone(1)
-		if err := f.Remove("data/" + journalFile); err != nil {
+		if err := f.Remove("data/" + journal.FileName); err != nil {
 			t.Fatal(err)
 		}
-		_ = f.Remove("data/" + recentFile)
+		_ = f.Remove("data/" + journal.RecentFile)
 		files, _ := f.List("data/t-0")
 		for _, e := range files {
 			if strings.Contains(e.Name(), ".summary") { // they are not synced, so a power failure may take them

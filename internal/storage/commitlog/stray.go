@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
@@ -276,7 +277,7 @@ func (d *Dir) Rename(from [16]byte, to ID) error {
 }
 
 // finish makes a log durable that is about to be set aside, as far as its topic is, and returns its unit, or nil if it is unknown.
-func (d *Dir) finish(l *Log) *unit {
+func (d *Dir) finish(l *Log) *journal.Unit {
 	l.store.st.Lock()
 	loaded := len(l.store.segs) > 0 && l.failure() == nil && !l.deleted()
 	l.store.st.Unlock()
@@ -291,7 +292,7 @@ func (d *Dir) finish(l *Log) *unit {
 		defer l.mu.Unlock()
 		return l.unit()
 	}
-	u, err := d.journal.unit(l.name())
+	u, err := d.journal.Unit(l.name())
 	if err != nil {
 		return nil // everything will be read
 	}
@@ -321,9 +322,9 @@ func (d *Dir) takeBack(l *Log) (bool, error) {
 		return false, d.fail(fmt.Errorf("fsync directory %s: %w", d.path, err))
 	}
 	l.logger().Info("partition is in the metadata again, and gets its directory back", "event", "stray_directory_back", "directory", l.path(""))
-	var u *unit
+	var u *journal.Unit
 	if b, err := disk.ReadFile(d.fs, l.path(unitFile), disk.AnySize); err == nil {
-		u, _ = parseEntry(b) // without it, the summaries have to do
+		u, _ = journal.ParseEntry(b) // without it, the summaries have to do
 		if err := d.fs.Remove(l.path(unitFile)); err != nil {
 			return false, err
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 )
 
 // There are no .txnindex files: which transactions were aborted is in memory, in the journal and, as markers, in the log. A restart, a
@@ -102,7 +103,7 @@ func TestAbortedTransactionsAreNeverForgotten(t *testing.T) {
 					_ = stop()
 				}
 				if r.IntN(2) == 0 {
-					_ = m.Remove(path.Join("data", journalFile))
+					_ = m.Remove(path.Join("data", journal.FileName))
 				}
 				d = openTestDir(t, m, "data", DirOptions{})
 				var err error

@@ -13,9 +13,9 @@ import (
 type txnIndex struct {
 	firstOpen int64              // the first offset of the oldest open transaction, or -1
 	ended     []producer.Ended   // whose markers are not below the high watermark yet, in the order of their markers
-	aborted   []producer.Aborted // whose markers are in the log from storedTo on, in their order; only appended to, or replaced
+	aborted   []producer.Aborted // whose markers are in the log from StoredTo on, in their order; only appended to, or replaced
 
-	// storedTo is the offset before which the segments' summaries have the aborted transactions, or 0. It is never inside the
+	// StoredTo is the offset before which the segments' summaries have the aborted transactions, or 0. It is never inside the
 	// active segment. longest is the greatest distance between the first offset and the marker of those.
 	storedTo, longest int64
 }

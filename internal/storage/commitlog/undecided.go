@@ -1,6 +1,10 @@
 package commitlog
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
+)
 
 // Recovery rebuilds the outcome of transactions from their markers. If it finds damage while a transaction is open, the damaged
 // bytes may have been its marker. The producer's next marker then seems to end it, and may say the opposite: readers would get
@@ -40,16 +44,16 @@ func (r *recovery) noteDamage(d *Damage) {
 }
 
 // undecidedEntry returns the entry that precedes the damage's own in a unit.
-func (d *Damage) undecidedEntry() unitDamage {
+func (d *Damage) undecidedEntry() journal.Damage {
 	begins := d.From - d.undecided
-	return unitDamage{file: undecidedFile, pos: d.From, from: begins, to: begins}
+	return journal.Damage{File: undecidedFile, Pos: d.From, From: begins, To: begins}
 }
 
 // undecidedBefore returns how many offsets before damage at an offset are undecided, according to a unit's entries.
-func undecidedBefore(entries []unitDamage, offset int64) int64 {
+func undecidedBefore(entries []journal.Damage, offset int64) int64 {
 	for _, e := range entries {
-		if e.file == undecidedFile && e.pos == offset {
-			return offset - e.from
+		if e.File == undecidedFile && e.Pos == offset {
+			return offset - e.From
 		}
 	}
 	return 0

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -36,7 +37,7 @@ func TestStoredHighWatermarkAfterACrash(t *testing.T) {
 			must(t, l.Truncate(0))
 			appendInEpoch(t, l, 4, 10)
 		}, 0},
-		{"damaged file", func(t *testing.T, m *disk.Mem, _ *Log) { change(t, m, "data/"+watermarksFile, 4, flip(3)) }, 0},
+		{"damaged file", func(t *testing.T, m *disk.Mem, _ *Log) { change(t, m, "data/"+journal.WatermarksFile, 4, flip(3)) }, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := disk.NewMem(1)

@@ -157,17 +157,13 @@ func (d *Dir) writeStep(rs dirtyRanges) error {
 	return nil
 }
 
-// flushDevice counts bytes that were written out, and flushes the disk's own cache if no fsync has for a while. One of the
-// journal has nothing else to write.
+// flushDevice counts bytes that were written out, and flushes the disk's own cache if no fsync has for a while.
 func (d *Dir) flushDevice(written int64) error {
 	if d.writeback.unflushed.Add(written) < deviceFlush {
 		return nil
 	}
 
-	d.journal.mu.Lock()
-	defer d.journal.mu.Unlock()
-
-	err := d.journal.f.Sync()
+	err := d.journal.FlushDevice()
 	if err == nil {
 		d.noteProgress(0)
 	}

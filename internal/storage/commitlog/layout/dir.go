@@ -43,3 +43,7 @@ func (d Dir) ReadCache(name string, pos, limit int64) ([]byte, error) {
 	n, _ := f.ReadAt(b, pos)
 	return b[:n], nil
 }
+
+// ErrForeign is wrapped when a directory belongs to somebody else: another cluster,
+// another node, a newer format, or Apache Kafka. Nothing in it has been touched.
+var ErrForeign = errors.New("the log directory is not ours")

@@ -1,19 +1,21 @@
-package commitlog
+package journal
 
 import (
 	"bytes"
+	"errors"
 	"maps"
 	"strings"
 	"testing"
 
 	"github.com/klamm/klamm/internal/storage/commitlog/framing"
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
-func loadJournal(b []byte) (loaded, error) { return readJournal(bytes.NewReader(b), int64(len(b))) }
+func loadJournal(b []byte) (loaded, error) { return read(bytes.NewReader(b), int64(len(b))) }
 
 // journalEndingAt returns a journal of a size, whose last frame is a group.
-func journalEndingAt(j *journal, size int) []byte {
+func journalEndingAt(j *file, size int) []byte {
 	head := j.appendHead(nil)
 	name := bytes.Repeat([]byte{'x'}, size-len(head)-2*(framing.HeadSize+1))
 
@@ -24,7 +26,7 @@ func journalEndingAt(j *journal, size int) []byte {
 
 func TestATornSectorIsNoDamageWhereverTheJournalsLastFrameBegins(t *testing.T) {
 	for _, sector := range []int{512, 4096} {
-		j := &journal{sector: sector, boot: "first"}
+		j := &file{sector: sector, boot: "first"}
 
 		for at := 3*sector - 12; at < 3*sector; at++ {
 			torn := j.appendOpen(journalEndingAt(j, at))
@@ -45,14 +47,14 @@ func TestATornSectorIsNoDamageWhereverTheJournalsLastFrameBegins(t *testing.T) {
 }
 
 // paddedUnit returns the frame of a unit that has a size. Only its id can be parsed.
-func paddedUnit(id ID, size int) []byte {
-	return framing.Append(make([]byte, 0, size), frameUnit, func(b []byte) []byte { return appendUnit(b, &unit{id: id})[:size] })
+func paddedUnit(id layout.ID, size int) []byte {
+	return framing.Append(make([]byte, 0, size), frameUnit, func(b []byte) []byte { return appendUnit(b, &Unit{ID: id})[:size] })
 }
 
 func TestARewrittenJournalSplitsItsUnitsIntoGroups(t *testing.T) {
 	for size, want := range map[int]int{maxGroup: 1, maxGroup + 1: 2} {
-		j := &journal{fs: disk.NewRAM(), name: journalFile}
-		frames := append(paddedUnit(ID{Topic: "a"}, 100), paddedUnit(ID{Topic: "b"}, size-100)...)
+		j := &file{fs: disk.NewRAM(), name: FileName}
+		frames := append(paddedUnit(layout.ID{Topic: "a"}, 100), paddedUnit(layout.ID{Topic: "b"}, size-100)...)
 		if err := j.replace(frames, map[string]unitRef{"a-0": {0, 100}, "b-0": {100, int64(size - 100)}}); err != nil {
 			t.Fatal(err)
 		}
@@ -60,7 +62,7 @@ func TestARewrittenJournalSplitsItsUnitsIntoGroups(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		l, err := loadJournalFile(j.fs, j.name)
+		l, err := load(j.fs, j.name)
 		if err != nil || !l.whole || l.end != j.end || l.live != j.live || !maps.Equal(l.units, j.units) {
 			t.Fatalf("read %+v, %v; wrote %v", l, err, j.units)
 		}
@@ -89,11 +91,11 @@ func TestTheLargeJournalsOfEarlierReleasesAreRead(t *testing.T) {
 	}
 
 	for _, c := range []struct{ payload, groups int }{{oldMaxFrame, 1}, {oldMaxFrame + 1, 1}, {1 << 18, oldMaxJournal >> 18}} {
-		file := repeated{head: new(journal).appendHead(nil)}
-		file.frame, _ = appendGroup(nil, paddedUnit(ID{Topic: "a"}, c.payload-1))
+		file := repeated{head: new(file).appendHead(nil)}
+		file.frame, _ = appendGroup(nil, paddedUnit(layout.ID{Topic: "a"}, c.payload-1))
 		size := int64(len(file.head)) + int64(c.groups)*int64(len(file.frame))
 
-		l, err := readJournal(file, size)
+		l, err := read(file, size)
 		if err != nil || !l.whole || l.end != size || len(l.units) != 1 || l.oversized != (c.payload > oldMaxFrame) {
 			t.Errorf("%+v: got %+v, %v", c, l, err)
 		}
@@ -102,27 +104,42 @@ func TestTheLargeJournalsOfEarlierReleasesAreRead(t *testing.T) {
 
 func TestAJournalIsCompactedBeforeEarlierReleasesWouldRefuseIt(t *testing.T) {
 	for _, live := range []int64{1 << 30, 2 << 30, 3 << 30} {
-		if j := (&journal{live: live, end: oldMaxJournal - oldMaxFrame - framing.HeadSize}); !j.bloated() {
+		if j := (&file{live: live, end: oldMaxJournal - oldMaxFrame - framing.HeadSize}); !j.bloated() {
 			t.Errorf("with %d bytes of units, the next group may exceed the limit", live)
 		}
 	}
 
-	if j := (&journal{live: 5 << 30, end: 5<<30 + maxGroup}); j.bloated() {
+	if j := (&file{live: 5 << 30, end: 5<<30 + maxGroup}); j.bloated() {
 		t.Error("a journal that cannot shrink is compacted after each group")
 	}
 }
 
-func TestMetaPropertiesAreWrittenOnlyIfTheyCanBeRead(t *testing.T) {
-	f := disk.NewRAM()
-	longest := strings.Repeat("x", maxMeta+1-len(Meta{ClusterID: "x"}.text()))
-
-	if err := InitDir(f, "data", Meta{ClusterID: longest + "x"}); err == nil {
-		t.Error("a file above the limit was written")
-	}
-	if err := InitDir(f, "data", Meta{ClusterID: longest}); err != nil {
-		t.Fatal(err)
-	}
-	if m, err := ReadMeta(f, "data"); err != nil || m.ClusterID != longest {
-		t.Errorf("a file at the limit was not read: %v", err)
+// A process is killed before it has synced the journal, and then the machine goes down at the next start.
+func TestTheJournalSurvivesAKillAndThenAPowerFailure(t *testing.T) {
+	for seed := range uint64(100) {
+		m := disk.NewMem(seed)
+		if err := errors.Join(m.MkdirAll("data"), m.SyncDir(".")); err != nil {
+			t.Fatal(err)
+		}
+		j, _, err := Open(m, "data", Options{})
+		if err == nil {
+			err = j.Recovered()
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := j.file.f.WriteAt(framing.Append(nil, frameGroup, func(b []byte) []byte {
+			return framing.Append(b, frameUnit, func(b []byte) []byte {
+				return appendUnit(b, &Unit{ID: layout.ID{Topic: strings.Repeat("t", 200)}, Segments: make([]layout.Segment, 100)})
+			})
+		}), j.file.end); err != nil {
+			t.Fatal(err)
+		}
+		m.PowerOffAfter(int64(1 + seed%4))
+		_, _, _ = Open(m, "data", Options{})
+		m.Crash()
+		if j, _, err = Open(m, "data", Options{}); err != nil || j.Lost() != nil || !j.Rebooted() {
+			t.Fatalf("seed %d: %v, lost: %v, rebooted: %v", seed, err, j.Lost(), j.Rebooted())
+		}
 	}
 }

@@ -1,4 +1,4 @@
-package commitlog
+package journal
 
 import (
 	"encoding/binary"
@@ -25,69 +25,49 @@ const (
 // an older release does not believe the base, and reads the log.
 const incompleteUntil = math.MaxInt64
 
-// amendmentKey returns the key of a partition's amendment in journal.units. It is no partition's name.
+// amendmentKey returns the key of a partition's amendment in file.units. It is no partition's name.
 func amendmentKey(name string) string { return name + "/" }
 
-// unitBase is what a log knows about its base in the journal. The log's mu guards it.
-type unitBase struct {
-	point int64
-	segs  segmentList
-	// credit is how many more elements amendments may have in all. Each repeats the one before, so a new base is cheaper once
-	// they have cost as much as this one.
-	credit int
-}
-
-func (u *unit) elements() int { return len(u.segs) + len(u.prod) + len(u.aborted) }
-
-// incomplete reports whether a part of the log's state is only in its cache files.
-func (u *unit) incomplete() bool { return len(u.idle) > 0 || u.storedTo > 0 }
-
-// amendable reports whether the next checkpoint can be an amendment. mu and st are held.
-//
-// An amendment can only add: it has the last segment, and the producers and transactions with batches from the base's point on.
-// So every other change of the producers forgets the base, and a change of the segments makes it differ from them.
-func (l *Log) amendable() bool {
-	b, segs := l.base, l.store.segs
-	if b == nil || b != l.journaled.Load() || b.credit <= l.d.opt.leastAmended() || len(segs) == 0 {
-		return false
-	}
-	return slices.Equal(segs, b.segs) || l.d.hooks.amendAlways
+// Entry returns the frames of a unit that is no amendment, for a file outside the journal. ParseEntry reads them.
+func Entry(u *Unit, bugs Bugs) []byte {
+	b, _ := appendEntry(nil, u, bugs)
+	return b
 }
 
 // appendEntry appends the frames of a unit to b. It returns the size of the base, which is 0 for an amendment.
-func (d *Dir) appendEntry(b []byte, u *unit) (_ []byte, baseSize int) {
+func appendEntry(b []byte, u *Unit, bugs Bugs) (_ []byte, baseSize int) {
 	from := len(b)
-	if u.amends {
+	if u.Amends {
 		return appendAmendment(b, u, false), 0
 	}
 
 	base, amendment := *u, *u
 	switch {
-	case u.complete != nil:
-		base.prod, base.aborted = u.complete.prod, u.complete.aborted
-	case u.incomplete():
-		base.segs = slices.Clone(u.segs)
-		if !d.hooks.unmarkedBase {
-			base.segs[len(u.segs)-1].Until = incompleteUntil
+	case u.Complete != nil:
+		base.Producers, base.Aborted = u.Complete.Producers, u.Complete.Aborted
+	case u.Incomplete():
+		base.Segments = slices.Clone(u.Segments)
+		if !bugs.UnmarkedBase {
+			base.Segments[len(u.Segments)-1].Until = incompleteUntil
 		}
-		amendment.prod, amendment.aborted = nil, nil
+		amendment.Producers, amendment.Aborted = nil, nil
 	}
 
 	b = framing.Append(b, frameUnit, func(b []byte) []byte { return appendUnit(b, &base) })
 	baseSize = len(b) - from
-	if u.incomplete() {
-		amendment.segs = u.segs[len(u.segs)-1:]
-		b = appendAmendment(b, &amendment, u.complete != nil)
+	if u.Incomplete() {
+		amendment.Segments = u.Segments[len(u.Segments)-1:]
+		b = appendAmendment(b, &amendment, u.Complete != nil)
 	}
 	return b, baseSize
 }
 
 // appendAmendment appends the frame for a unit with only the last segment. If replaces is set, the base's producers and
 // aborted transactions do not count.
-func appendAmendment(b []byte, u *unit, replaces bool) []byte {
+func appendAmendment(b []byte, u *Unit, replaces bool) []byte {
 	return framing.Append(b, frameGone, func(b []byte) []byte {
 		b = append(b, amendmentPrefix[1:]...)
-		name := u.id.Dir()
+		name := u.ID.Dir()
 		b = append(binary.AppendUvarint(b, uint64(len(name))), name...)
 
 		flag := byte(0)
@@ -95,9 +75,9 @@ func appendAmendment(b []byte, u *unit, replaces bool) []byte {
 			flag = 1
 		}
 		b = append(b, flag)
-		b = binary.AppendUvarint(b, uint64(u.storedTo))
-		b = binary.AppendUvarint(b, uint64(u.longest))
-		b = producer.AppendIdleRefs(b, u.idle)
+		b = binary.AppendUvarint(b, uint64(u.StoredTo))
+		b = binary.AppendUvarint(b, uint64(u.Longest))
+		b = producer.AppendIdleRefs(b, u.Idle)
 		return appendUnit(b, u)
 	})
 }
@@ -127,8 +107,8 @@ func amendedName(payload []byte) (name string, rest []byte, ok bool) {
 	return name, r.Rest(), !r.Bad()
 }
 
-// parseEntry returns the unit in the frames of a base and, if one follows, its amendment.
-func parseEntry(b []byte) (*unit, error) {
+// ParseEntry returns the unit in the frames of a base and, if one follows, its amendment.
+func ParseEntry(b []byte) (*Unit, error) {
 	p, n := framing.Next(b)
 	if n == 0 || p[0] != frameUnit {
 		return nil, errUnit
@@ -137,7 +117,7 @@ func parseEntry(b []byte) (*unit, error) {
 	if err != nil {
 		return nil, err
 	}
-	base.basePoint = base.point
+	base.BasePoint = base.Point
 	if n == len(b) {
 		return base, nil
 	}
@@ -151,7 +131,7 @@ func parseEntry(b []byte) (*unit, error) {
 }
 
 // amend returns a base as an amendment changes it.
-func amend(base *unit, amendment []byte) (*unit, error) {
+func amend(base *Unit, amendment []byte) (*Unit, error) {
 	r := framing.NewReader(amendment)
 	replaces := r.Uint() == 1
 	storedTo, longest := r.Uint(), r.Uint()
@@ -161,21 +141,21 @@ func amend(base *unit, amendment []byte) (*unit, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := len(base.segs)
-	if n == 0 || len(u.segs) != 1 || u.segs[0].Base != base.segs[n-1].Base || storedTo > u.segs[0].Base {
+	n := len(base.Segments)
+	if n == 0 || len(u.Segments) != 1 || u.Segments[0].Base != base.Segments[n-1].Base || storedTo > u.Segments[0].Base {
 		return nil, errUnit
 	}
 
-	u.segs = append(base.segs[:n-1], u.segs[0])
-	u.storedTo, u.longest, u.idle = storedTo, longest, idle
+	u.Segments = append(base.Segments[:n-1], u.Segments[0])
+	u.StoredTo, u.Longest, u.Idle = storedTo, longest, idle
 	if replaces {
-		u.basePoint = -1
+		u.BasePoint = -1
 		return u, nil
 	}
 
-	// Of two states of a producer, producers.restore takes the later.
-	u.basePoint = base.point
-	u.prod = append(base.prod, u.prod...)
-	u.aborted = slices.Concat(producer.EndingIn(base.aborted, max(u.start, storedTo), base.point), u.aborted)
+	// Of two states of a producer, producer.Table.Restore takes the later.
+	u.BasePoint = base.Point
+	u.Producers = append(base.Producers, u.Producers...)
+	u.Aborted = slices.Concat(producer.EndingIn(base.Aborted, max(u.Start, storedTo), base.Point), u.Aborted)
 	return u, nil
 }

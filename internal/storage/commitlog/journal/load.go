@@ -1,7 +1,8 @@
-package commitlog
+package journal
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -21,29 +22,29 @@ type loaded struct {
 	clean bool   // the last frame is frameClean
 	whole bool   // nothing is missing or damaged, except for what a crash may tear off
 
-	oversized bool // see journal
+	oversized bool // see file
 }
 
-// loadJournalFile is readJournal for a file.
-func loadJournalFile(f disk.FS, name string) (loaded, error) {
-	file, err := f.Open(name)
+// load is read for a file.
+func load(f disk.FS, name string) (loaded, error) {
+	from, err := f.Open(name)
 	if err != nil {
 		return loaded{}, err
 	}
-	defer file.Close()
+	defer from.Close()
 
-	size, err := file.Size()
+	size, err := from.Size()
 	if err != nil {
 		return loaded{}, err
 	}
-	return readJournal(file, size)
+	return read(from, size)
 }
 
-// readJournal reads the content of a journal. A crash can tear off its end, which was not durable. If
+// read reads the content of a journal. A crash can tear off its end, which was not durable. If
 // a complete frame follows a damaged one, something else damaged the file, and nothing in it counts.
-func readJournal(file io.ReaderAt, size int64) (loaded, error) {
+func read(from io.ReaderAt, size int64) (loaded, error) {
 	damaged := loaded{units: map[string]unitRef{}}
-	frames := frameReader{r: bufio.NewReaderSize(io.NewSectionReader(file, 0, size), int(min(size, 1<<20))), left: size}
+	frames := frameReader{r: bufio.NewReaderSize(io.NewSectionReader(from, 0, size), int(min(size, 1<<20))), left: size}
 
 	p, n := frames.next()
 	if n == 0 || p[0] != frameBegin || len(p) < 2 {
@@ -51,7 +52,7 @@ func readJournal(file io.ReaderAt, size int64) (loaded, error) {
 	}
 	if p[1] > journalLevel {
 		return damaged, fmt.Errorf("%w: the journal has format %d and this version reads up to %d; "+
-			"start the newer version of klamm", ErrForeign, p[1], journalLevel)
+			"start the newer version of klamm", layout.ErrForeign, p[1], journalLevel)
 	}
 
 	l := loaded{units: map[string]unitRef{}, end: int64(n), whole: true}
@@ -76,7 +77,7 @@ func readJournal(file io.ReaderAt, size int64) (loaded, error) {
 
 	start := l.end - l.end%disk.MinSectorSize
 	rest := make([]byte, size-start)
-	if n, err := file.ReadAt(rest, start); n < len(rest) {
+	if n, err := from.ReadAt(rest, start); n < len(rest) {
 		return damaged, err
 	}
 	if hasFrameAfter(rest, int(l.end-start)) {
@@ -189,4 +190,27 @@ func (r *frameReader) next() (payload []byte, size int) {
 	}
 	r.left -= n
 	return framing.Next(r.buf[:n])
+}
+
+// ReadUnits returns the newest units in a file by the name of the partition's directory, as far as they can be read. It changes
+// nothing, and needs the whole file in memory.
+func ReadUnits(f disk.FS, name string) map[string]*Unit {
+	b, err := disk.ReadFile(f, name, disk.AnySize)
+	if err != nil {
+		return nil
+	}
+	content, err := read(bytes.NewReader(b), int64(len(b)))
+	if err != nil {
+		return nil
+	}
+
+	units := map[string]*Unit{}
+	for key, base := range content.units {
+		amendment := content.units[amendmentKey(key)]
+		entry := slices.Concat(b[base.pos:][:base.n], b[amendment.pos:][:amendment.n])
+		if u, err := ParseEntry(entry); err == nil { // the key of an amendment gives an error
+			units[key] = u
+		}
+	}
+	return units
 }
