@@ -43,10 +43,6 @@ func (d *Dir) rest(idle *int) bool {
 	}
 	*idle++
 
-	d.mu.Lock()
-	trash := len(d.trash) > 0
-	d.mu.Unlock()
-
-	due := trash || d.full.Load() || d.timed.Load() || d.watermarkMoved.Load() || d.opt.RetentionCheckInterval < restInterval
+	due := d.space.HasDeleted() || d.space.Full() || d.timed.Load() || d.watermarkMoved.Load() || d.opt.RetentionCheckInterval < restInterval
 	return *idle > restAfter && !due && (d.use.CompareAndSwap(unused, resting) || d.use.Load() == resting)
 }

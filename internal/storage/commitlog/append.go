@@ -111,7 +111,7 @@ func (l *Log) refuses(o *Options) error {
 	if err := l.Failed(); err != nil {
 		return err
 	}
-	if l.d.full.Load() && !o.Reserved {
+	if l.d.space.Full() && !o.Reserved {
 		return errFull
 	}
 	return l.store.refusal(o)

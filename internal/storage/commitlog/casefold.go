@@ -119,7 +119,7 @@ func (c *caseFS) claim(p string) (string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := slices.Index(append(c.owners[c.fold(name)], ""), "")
-	if len(alias(name, n)) > maxName {
+	if len(alias(name, n)) > layout.MaxName {
 		return "", fmt.Errorf("%w: too many topics differ from %s only in case; choose another name", fs.ErrExist, name)
 	}
 	c.setOwner(name, n)

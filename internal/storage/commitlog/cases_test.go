@@ -235,7 +235,7 @@ func TestCase24RecordsAfterAFullDiskSurviveARestart(t *testing.T) {
 				return fmt.Errorf("the disk is full, and an append says %v", err)
 			}
 			m.SetCapacity(0)
-			d.lookAtSpace()
+			d.space.Check()
 			if err := errors.Join(l.Append([]*Entry{{Records: batch(t, plain(), 5, 1, 900)}}, 0, time.Now()), l.Sync()); err != nil {
 				return err
 			}

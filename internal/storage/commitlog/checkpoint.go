@@ -267,10 +267,3 @@ func (c captured) Written() {
 	c.l.journaled.Store(c.base)
 	c.l.d.metrics.checkpoints.Inc()
 }
-
-// useBallast refuses appends because the disk is full, and reports whether it could free the space of the ballast.
-func (d *Dir) useBallast(cause error) bool {
-	d.setFull(cause)
-	d.ballast.Store(false)
-	return d.fs.Remove(path.Join(d.path, ballastFile)) == nil
-}

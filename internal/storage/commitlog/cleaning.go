@@ -144,7 +144,7 @@ func (c *cleaning) rewrite(i, n int) error {
 	for _, s := range old {
 		size += s.size
 	}
-	if _, free, err := c.dir.d.space(); err == nil && free-size < c.dir.d.opt.MinFree+2*c.dir.d.opt.BallastBytes {
+	if spare, err := c.dir.d.space.Spare(); err == nil && spare < size {
 		return errNoSpace
 	}
 	out := copyOf{c: c, with: c.store.replacement(old, until)}

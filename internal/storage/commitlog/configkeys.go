@@ -37,7 +37,7 @@ func TopicConfigKeys() []config.Key {
 		{Name: "delete.retention.ms", Scope: config.Topic, Kind: config.Long, Default: "86400000", Synonyms: []string{"log.cleaner.delete.retention.ms"}, Check: config.NotNegative(),
 			Doc: "How long tombstones are kept in a compacted topic, in milliseconds."},
 		{Name: "file.delete.delay.ms", Scope: config.Topic, Kind: config.Long, Default: "60000", Synonyms: []string{"log.segment.delete.delay.ms"}, Check: config.NotNegative(),
-			Doc: "How long a deleted segment stays on disk under another name, in milliseconds."},
+			Doc: "How long a deleted segment stays on disk under another name, in milliseconds. A full disk frees it at once."},
 		{Name: "flush.before.ack", Scope: config.Topic, Kind: config.Boolean, Default: "true", Synonyms: []string{"log.flush.before.ack"},
 			Doc: "Whether the broker confirms records with acks=all only once they are on disk (fsync). With false it confirms them once they are written to the page cache, as Apache Kafka does."},
 		{Name: "flush.messages", Scope: config.Topic, Kind: config.Long, Default: "9223372036854775807", Synonyms: []string{"log.flush.interval.messages"}, Check: config.Positive(),
@@ -196,7 +196,8 @@ func BrokerConfigKeys() []config.Key {
 		{Name: "log.segment.bytes", Scope: config.Broker, Kind: config.Int, Default: "1073741824", Update: config.ClusterWide, Check: config.AtLeast(1 << 20),
 			Doc: "The size at which a segment is closed and a new one begins, in bytes, for topics that do not set segment.bytes."},
 		{Name: "log.segment.delete.delay.ms", Scope: config.Broker, Kind: config.Long, Default: "60000", Update: config.ClusterWide, Check: config.NotNegative(),
-			Doc: "How long a deleted segment stays on disk under another name, in milliseconds, for topics that do not set file.delete.delay.ms."},
+			Doc: "How long a deleted segment stays on disk under another name, in milliseconds, for topics that do not set file.delete.delay.ms. " +
+				"A full disk frees it at once."},
 		{Name: "max.decompressed.message.bytes", Scope: config.Broker, Kind: config.Int, Default: "2147483639", Update: config.ClusterWide, Check: config.Positive(),
 			Doc: "The maximum size of a record in a compressed batch, in bytes, for topics that do not set their own."},
 		{Name: "message.max.bytes", Scope: config.Broker, Kind: config.Int, Default: "1048588", Update: config.ClusterWide, Check: config.NotNegative(),

@@ -320,7 +320,7 @@ func (c *crasher) note(err error) error {
 	}
 	if (errors.Is(err, disk.ErrFull) || errors.Is(err, errFull)) && c.l.Failed() == nil {
 		c.mem.SetCapacity(0)
-		c.d.full.Store(false)
+		c.d.space.ClearFull()
 		return nil
 	}
 	return err
@@ -376,7 +376,7 @@ func (c *crasher) append() error {
 		c.resync()
 		if errors.Is(err, errFull) {
 			c.mem.SetCapacity(0)
-			c.d.full.Store(false)
+			c.d.space.ClearFull()
 			return nil
 		}
 		return c.note(err)

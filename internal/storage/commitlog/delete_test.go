@@ -142,7 +142,7 @@ func TestALogThatCouldNotBeDeletedIsReadAgain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d.leaveAgain()
+		d.retryRemovals()
 		if l.Bounds().End != 3 || l.deleted() {
 			t.Errorf("restart=%t: the log ends at %d; deleted: %t", restart, l.Bounds().End, l.deleted())
 		}
@@ -154,7 +154,7 @@ func TestADeletionEndsOnceTheDiskHasRoom(t *testing.T) {
 	_, d, _ := failDeletion(t)
 	defer d.Close()
 
-	d.leaveAgain()
+	d.retryRemovals()
 	if found := d.Found(); len(found) > 0 {
 		t.Errorf("the directory still has %v", found)
 	}

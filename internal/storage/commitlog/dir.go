@@ -21,6 +21,8 @@ import (
 	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
+	"github.com/klamm/klamm/internal/storage/commitlog/space"
+	"github.com/klamm/klamm/internal/storage/commitlog/stray"
 	"github.com/klamm/klamm/internal/storage/commitlog/summaryfile"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/storage/iosched"
@@ -134,6 +136,8 @@ type Dir struct {
 	wal     *wal.Log
 	recent  *journal.Recent
 	metrics *metrics
+	space   *space.Monitor
+	strays  *stray.Set
 	cache   *TailCache
 	indexes *IndexCache
 	codecs  *record.Codecs
@@ -159,17 +163,16 @@ type Dir struct {
 	scratch   sync.Pool
 	buffers   buffers
 	failure   atomic.Pointer[error]
-	full      atomic.Bool
 	noAlloc   atomic.Bool
 	noSyncAll atomic.Bool
 	began     time.Time // where clock starts
 	// syncAllFrom is the time, by clock, before which syncfs is not tried again.
-	syncAllFrom atomic.Int64
-	use         atomic.Int32  // see activity.go
-	wake        chan struct{} // there is work for maintain
-	failed      chan struct{}
-	logFailed   chan struct{} // see LogFailures
-	leavers     leavers
+	syncAllFrom    atomic.Int64
+	use            atomic.Int32  // see activity.go
+	wake           chan struct{} // there is work for maintain
+	failed         chan struct{}
+	logFailed      chan struct{} // see LogFailures
+	failedRemovals failedRemovals
 
 	mu      sync.Mutex
 	logs    map[string]*Log
@@ -177,30 +180,19 @@ type Dir struct {
 	found   map[string]*Log // recovered and not opened yet
 	unread  []*Log          // with parts that recovery has not read
 	former  map[string]former
-	due     []*Log // to be checkpointed
-	trash   []trash
-	strays  []stray
+	due     []*Log   // to be checkpointed
 	sealed  []sealed // sealed segments with open files, oldest first
 	clean   bool     // the last stop was clean, and the journal is complete
 	closed  bool
-	ballast atomic.Bool // the ballast file exists
 	timed   atomic.Bool // some log has flush.ms
 
 	forOlderRelease atomic.Bool // see PrepareForRollback
-}
-
-// trash is a file or directory that is removed at a certain time.
-type trash struct {
-	path string
-	at   time.Time
 }
 
 type sealed struct {
 	store *segmentStore
 	s     *segment
 }
-
-const ballastFile = "klamm.ballast"
 
 // defaultHeapProducers is the default of DirOptions.HeapProducers.
 const defaultHeapProducers = 4096
@@ -243,6 +235,16 @@ func OpenDir(f disk.FS, dir string, o DirOptions) (*Dir, error) {
 	d.checkpointDue = make(chan struct{}, 1)
 	d.scrubber = newScrubber(d)
 	d.metrics = newMetrics(dir, append(deviceMetrics(d), d.scrubber.collectors()...)...)
+	d.space, err = space.NewMonitor(f, dir, space.Options{
+		MinFree:      o.MinFree,
+		BallastBytes: o.BallastBytes,
+		Logger:       o.Logger,
+		FullGauge:    d.metrics.full,
+	})
+	if err != nil {
+		d.indexes.detach(d)
+		return nil, errors.Join(fmt.Errorf("open log directory %s: %w", dir, err), lock.Unlock())
+	}
 	d.watermarks = journal.NewWatermarks(f, dir)
 	d.writeback.init()
 	d.flushes.cond.L = &d.flushes.mu
@@ -253,9 +255,9 @@ func OpenDir(f disk.FS, dir string, o DirOptions) (*Dir, error) {
 		d.Close()
 		return nil, err
 	}
-	d.makeRoomToStart()
+	d.space.MakeRoomToStart()
 	if err = d.metrics.register(o.Registerer); err == nil {
-		if d.journal, d.clean, err = journal.Open(f, dir, journal.Options{MakeRoom: d.useBallast, Fail: d.fail, Bugs: d.hooks.journal()}); err == nil {
+		if d.journal, d.clean, err = journal.Open(f, dir, journal.Options{MakeRoom: d.space.UseBallast, Fail: d.fail, Bugs: d.hooks.journal()}); err == nil {
 			d.rebooted = d.journal.Rebooted() || d.withoutWAL()
 			err = d.begin()
 		}
@@ -372,15 +374,8 @@ func (d *Dir) upgrade() error {
 }
 
 // begin finds the logs, recovers them after a crash, and creates the ballast.
-func (d *Dir) begin() error {
-	if d.opt.MinFree == 0 {
-		total, _, err := d.space()
-		if err != nil {
-			return err
-		}
-		d.opt.MinFree = min(64<<20, total/100)
-	}
-	if err := d.findStrays(); err != nil {
+func (d *Dir) begin() (err error) {
+	if d.strays, err = stray.Find(d.fs, d.path, d.opt.Now(), d.opt.Logger); err != nil {
 		return err
 	}
 	d.recent = journal.OpenRecent(d.fs, d.path, d.hooks.journal())
@@ -394,8 +389,8 @@ func (d *Dir) begin() error {
 			if !e.IsDir() {
 				continue
 			}
-			if isDeleted(e.Name()) {
-				d.trash = append(d.trash, trash{path.Join(d.path, e.Name()), time.Now()})
+			if stray.IsDeleted(e.Name()) {
+				d.removeLater(path.Join(d.path, e.Name()), 0)
 			} else if id, ok := layout.ParseDir(e.Name()); ok {
 				ids = append(ids, id)
 			}
@@ -429,7 +424,7 @@ func (d *Dir) begin() error {
 	if err := d.renewRecent(); err != nil {
 		return err
 	}
-	d.lookAtSpace()
+	d.space.Check()
 	return nil
 }
 
@@ -557,7 +552,7 @@ func (d *Dir) fail(err error) error {
 }
 
 // Full reports whether the disk is so full that appends are refused, except to Reserved logs.
-func (d *Dir) Full() bool { return d.full.Load() }
+func (d *Dir) Full() bool { return d.space.Full() }
 
 // Usage returns the size of the directory's disk and its free space in bytes, or -1, -1 if they are unknown.
 func (d *Dir) Usage() (total, free int64) {
@@ -633,7 +628,7 @@ func (d *Dir) Open(id ID, o Options, onFlush func(flushedEnd int64)) (*Log, erro
 		return nil, fmt.Errorf("open log: %q is not the name of a topic with a partition %d", id.Topic, id.Partition)
 	}
 	opts := d.intern(o)
-	d.leavers.cancel(name)
+	d.failedRemovals.cancel(name)
 	d.mu.Lock()
 	if d.logs[name] != nil {
 		d.mu.Unlock()
@@ -762,7 +757,7 @@ func (d *Dir) loaded() []*Log {
 // Delete removes a partition's log, whether it is open or not. Its directory is renamed
 // immediately, and removed after Options.FileDeleteDelayMs. Deleting a partition that does not
 // exist is not an error.
-func (d *Dir) Delete(id ID) error { return d.leave(id, deleted) }
+func (d *Dir) Delete(id ID) error { return d.remove(id, deleted) }
 
 // Close closes the directory without marking it clean. Run does it by itself.
 func (d *Dir) Close() error {
@@ -831,7 +826,7 @@ func (d *Dir) stop() error {
 	if err := d.reachable(); err != nil {
 		return err
 	}
-	d.takeOut(time.Time{})
+	d.space.RemoveAll()
 	logs := d.loaded()
 	for _, l := range logs {
 		l.seal()

@@ -142,7 +142,7 @@ func TestRetention(t *testing.T) {
 		if deleted() == 0 {
 			t.Fatal("nothing is kept for file.delete.delay.ms")
 		}
-		d.takeOut(now.Add(2 * time.Minute))
+		d.space.RemoveDue(now.Add(2 * time.Minute))
 		if deleted() != 0 {
 			t.Fatal("still there")
 		}
@@ -220,7 +220,7 @@ func TestAFullDiskRefusesAppendsUntilThereIsRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.SetCapacity(0)
-	d.lookAtSpace()
+	d.space.Check()
 	if e := appendOne(t, l, batch(t, plain(), 1, 1, 900), true); e.BaseOffset != int64(n) {
 		t.Fatal(e)
 	}

@@ -99,7 +99,7 @@ func (lb *logBase) wrote(err error) error {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrExist):
 		return lb.lost(lb.path(""), err)
 	case errors.Is(err, disk.ErrFull):
-		lb.d.setFull(err)
+		lb.d.space.SetFull(err)
 		return errFull
 	case errors.Is(err, disk.ErrNoDescriptor):
 		return storageError(err)

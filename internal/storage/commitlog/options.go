@@ -58,7 +58,7 @@ type Options struct {
 	// Older records do not age in that time, or RetentionMs could delete them as soon as they are back.
 	DeletedAt, AwayMs int64
 	// FileDeleteDelayMs is how long a deleted file is kept under another name; 0 deletes it
-	// immediately (file.delete.delay.ms).
+	// immediately, and so does a full disk (file.delete.delay.ms).
 	FileDeleteDelayMs int64
 
 	// FlushBeforeAck makes the log durable: records count once they are synced

@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/klamm/klamm/internal/storage/commitlog/indexfile"
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
@@ -157,25 +155,22 @@ func (p partitionDir) remove(names []string) error {
 	return nil
 }
 
-// delete deletes the files of a replaced segment, now or after Options.FileDeleteDelayMs. It only logs errors, because recovery
-// tries again.
+// delete deletes the files of a replaced segment: after Options.FileDeleteDelayMs, or now if the disk is full. It only logs
+// errors, because recovery tries again.
 func (p partitionDir) delete(s layout.SegmentID, o *Options) {
 	err := p.remove(s.CacheNames())
 	if err == nil {
 		name := p.path(s.LogName())
-		if delay := o.FileDeleteDelayMs; delay <= 0 {
+		if delay := o.FileDeleteDelayMs; delay <= 0 || p.d.space.Full() {
 			err = p.d.fs.Remove(name)
 		} else if err = p.d.fs.Rename(name, name+".deleted"); err == nil {
-			p.d.discard(name+".deleted", time.Now().Add(time.Duration(min(delay, maxDelay))*time.Millisecond))
+			p.d.removeLater(name+".deleted", delay)
 		}
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		p.logger().Warn("a deleted file could not be removed", "event", "file_not_removed", "path", p.path(s.LogName()), "err", err)
 	}
 }
-
-// maxDelay is the greatest delay in milliseconds that fits into a time.Duration.
-const maxDelay = math.MaxInt64 / int64(time.Millisecond) / 2
 
 // syncParent makes the directory's own name durable.
 func (p partitionDir) syncParent() error {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -136,7 +137,10 @@ func TestLogThatCouldNotBeTakenBackOpensLater(t *testing.T) {
 	if err := d.Keep(l.ID()); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.Remove(path.Join("data", d.strays[0].name, unitFile)); err != nil { // so that the segment has to be read
+	list, err := f.List("data")
+	must(t, err)
+	aside := list[slices.IndexFunc(list, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), "-stray") })]
+	if err := f.Remove(path.Join("data", aside.Name(), unitFile)); err != nil { // so that the segment has to be read
 		t.Fatal(err)
 	}
 	f.err = fs.ErrPermission

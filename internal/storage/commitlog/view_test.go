@@ -127,7 +127,7 @@ func TestAViewYieldsToAFullDisk(t *testing.T) {
 	v := c.l.View()
 	defer v.Close()
 
-	c.d.setFull(errors.New("the test has filled the disk"))
+	c.d.space.SetFull(errors.New("the test has filled the disk"))
 	if v.Crowds() {
 		t.Error("a view that keeps no file is in the way")
 	}

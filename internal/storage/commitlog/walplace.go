@@ -14,8 +14,8 @@ func (d *Dir) newWAL() *wal.Log {
 	o := wal.Options{
 		FirstFile: d.opt.WALFileBytes, LastFile: d.opt.WALFileBytes, ReuseEarly: d.hooks.reuseEarly,
 		Space: func(n int64) bool {
-			_, free, err := d.space()
-			return err == nil && !d.full.Load() && free-n > d.opt.MinFree+2*d.opt.BallastBytes
+			spare, err := d.space.Spare()
+			return err == nil && !d.space.Full() && spare > n
 		},
 		Written: d.walCommitted, SettleAll: d.settleAll, Device: d.walDevice, MaxLag: d.writeback.limit,
 		Fail: func(err error) { d.fail(err) },
@@ -23,7 +23,7 @@ func (d *Dir) newWAL() *wal.Log {
 	if _, ok := d.fs.(*disk.RAM); ok {
 		return wal.New(d.fs, d.path, o) // an fsync costs nothing there
 	}
-	if total, _, err := d.space(); err == nil {
+	if total, err := d.space.Size(); err == nil {
 		o.MaxBytes = min(maxShared, total/16)
 	}
 	if d.opt.WALFileBytes > 0 {

@@ -62,8 +62,7 @@ func (d *Dir) recordWAL(change func(*walRecord)) error {
 	}
 
 	err := writeMeta(d.fs, d.path, m)
-	if errors.Is(err, disk.ErrFull) && d.fs.Remove(path.Join(d.path, ballastFile)) == nil {
-		d.ballast.Store(false)
+	if errors.Is(err, disk.ErrFull) && d.space.RemoveBallast() {
 		err = writeMeta(d.fs, d.path, m)
 	}
 	if err != nil {

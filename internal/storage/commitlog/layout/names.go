@@ -12,6 +12,9 @@ import (
 // The names of the files in a partition's directory say which of them make up the log, so that a
 // lost journal costs time but no records. docs/reference/format/segments.md has the rules.
 
+// MaxName is the length of the longest name that file systems take.
+const MaxName = 255
+
 const (
 	// SummaryExtension ends the name of a segment's summary.
 	SummaryExtension = ".summary"

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/stray"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -53,14 +54,14 @@ func TestStraysAreRemovedAfterADay(t *testing.T) {
 		t.Fatal(err)
 	}
 	d = openTestDir(t, m, "data", DirOptions{})
-	if d.removeStrays(time.Now().Add(strayTime + time.Minute)); strays() != 2 {
+	if d.strays.RemoveExpired(time.Now().Add(stray.Retention + time.Minute)); strays() != 2 {
 		t.Error("strays are removed before anybody knows whether they belong to a deleted topic")
 	}
 	d.Review(none)
-	if d.removeStrays(time.Now().Add(strayTime - time.Minute)); strays() != 2 || len(d.Strays()) != 2 {
+	if d.strays.RemoveExpired(time.Now().Add(stray.Retention - time.Minute)); strays() != 2 || len(d.Strays()) != 2 {
 		t.Errorf("%d strays are left before the day is over", strays())
 	}
-	if d.removeStrays(time.Now().Add(strayTime + time.Minute)); strays() != 0 || len(d.Strays()) != 0 {
+	if d.strays.RemoveExpired(time.Now().Add(stray.Retention + time.Minute)); strays() != 0 || len(d.Strays()) != 0 {
 		t.Errorf("%d strays are left after a day", strays())
 	}
 }
@@ -200,9 +201,9 @@ func TestWhatIsNoLongerKeptIsRemoved(t *testing.T) {
 		}
 	}
 	second := func(id ID) bool { return id.TopicID == [16]byte{2} }
-	d.removeStrays(time.Now().Add(100 * strayTime)) // the metadata decides
+	d.strays.RemoveExpired(time.Now().Add(100 * stray.Retention)) // the metadata decides
 	d.Review(second)
-	d.takeOut(time.Now())
+	d.space.RemoveDue(time.Now())
 	list, err := m.List("data")
 	if err != nil {
 		t.Fatal(err)
