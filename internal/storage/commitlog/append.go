@@ -9,6 +9,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
+	"github.com/klamm/klamm/internal/storage/commitlog/walbinding"
 )
 
 // Entry is what one request appends to a log, and the result.
@@ -310,7 +311,7 @@ func (a *appending) write() error {
 	l.writer.queueDirty(s, s.size-s.size%writebackStep, dirtyLimit(a.o))
 	l.store.st.Unlock()
 	if shared {
-		a.sc.head = appendSharedHead(a.sc.head[:0], l.id, s.SegmentID, pos, point, a.next)
+		a.sc.head = walbinding.AppendHead(a.sc.head[:0], l.id, s.SegmentID, pos, point, a.next)
 		l.flusher.share(a.sc.head, a.sc.pieces, a.bytes, a.next)
 	}
 	for i, e := range a.sc.run {

@@ -57,7 +57,7 @@ func caseSensitive(f disk.FS, root string) (disk.FS, error) {
 		return ok && n > 0
 	})
 	c := &caseFS{FS: f, root: path.Clean(root), fold: strings.ToLower, owners: map[string][]string{}}
-	switch _, err := f.Stat(path.Join(root, strings.ToUpper(metaFile))); {
+	switch _, err := f.Stat(path.Join(root, strings.ToUpper(layout.MetaFile))); {
 	case err == nil:
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, err

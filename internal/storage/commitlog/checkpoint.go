@@ -108,7 +108,7 @@ func (d *Dir) captureAndSync(logs []*Log) (synced []captured, failed error) {
 	}
 
 	errs := map[*logFlusher]error{}
-	d.syncTogether(iosched.Sync, flushers, func(lf *logFlusher, err error) { errs[lf] = err })
+	d.writeback.syncTogether(iosched.Sync, flushers, func(lf *logFlusher, err error) { errs[lf] = err })
 
 	for _, c := range units {
 		err := errs[&c.l.flusher]
@@ -211,7 +211,7 @@ func (l *Log) unitFrom(offset int64, segment int) *journal.Unit {
 
 // write writes units to the journal, except for logs that were deleted.
 func (d *Dir) write(units []captured) error {
-	if err := d.recordCommit(); err != nil && d.Err() != nil {
+	if err := d.binding.RecordCommit(); err != nil && d.Err() != nil {
 		return err
 	}
 

@@ -255,12 +255,12 @@ func (o *copyOf) begin() error {
 }
 
 func (o *copyOf) write() error {
-	n, err := o.c.dir.d.writeInSteps(o.f, o.buf, o.pos)
+	n, err := o.c.dir.d.writeback.writeInSteps(o.f, o.buf, o.pos)
 	o.pos += int64(n)
 	o.buf = o.buf[:0]
 	o.c.stats.Written += int64(n)
 	if err == nil {
-		err = o.c.dir.d.writeOut(iosched.Bulk, dirtyRanges{{h: &handle{f: o.f}, from: o.pos - int64(n), to: o.pos}})
+		err = o.c.dir.d.writeback.writeOut(iosched.Bulk, dirtyRanges{{h: &handle{f: o.f}, from: o.pos - int64(n), to: o.pos}})
 	}
 	if err != nil {
 		return err

@@ -19,7 +19,10 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog/journal"
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
+	"github.com/klamm/klamm/internal/storage/commitlog/walbinding"
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/wal"
 )
 
 // crashPoints is how many crashes TestCrashPoints tries: each is a place between two
@@ -254,9 +257,9 @@ func (c *crasher) run(steps, most int) error {
 	})
 	defer c.mem.OnChange(nil)
 	for i := 0; i < steps && c.err == nil && c.points < c.most && !c.broken; i++ {
-		separate := c.d.separateWAL()
+		separate := c.d.wal.OnVolume()
 		err := c.step()
-		if separate && errors.Is(c.d.Err(), disk.ErrFull) && strings.Contains(c.d.Err().Error(), metaFile) {
+		if separate && errors.Is(c.d.Err(), disk.ErrFull) && strings.Contains(c.d.Err().Error(), layout.MetaFile) {
 			break // both volumes are full, and a directory that cannot record that it abandons its log has to stop
 		}
 		if err == nil && !c.broken && i%4 == 0 {
@@ -271,7 +274,7 @@ func (c *crasher) run(steps, most int) error {
 }
 
 func (c *crasher) step() error {
-	if c.d.separateWAL() && c.rng.IntN(12) == 0 {
+	if c.d.wal.OnVolume() && c.rng.IntN(12) == 0 {
 		return c.volumeStep()
 	}
 	switch c.rng.IntN(8) {
@@ -697,23 +700,27 @@ func (c *crasher) check(m *disk.Mem) error {
 
 // damage changes a bit of the write-ahead log, or of what it has in a segment. Either is repaired.
 func (c *crasher) damage(m *disk.Mem) error {
-	d := &Dir{fs: m, path: walHomeOn(m), opt: c.opt.normal()}
-	old, logs, err := d.readShared()
+	home := walHomeOn(m)
+	old, err := wal.OpenOld(m, home, walbinding.Intact)
 	if err != nil {
 		return err
 	}
 	defer old.Close()
+	logs, err := walbinding.ReadEntries(old, false)
+	if err != nil {
+		return err
+	}
 	if old.Damaged != nil && !c.faults {
 		return fmt.Errorf("the write-ahead log after a crash: %w", old.Damaged)
 	}
 	var name string
 	var pos int64
 	if c.rng.IntN(2) == 0 {
-		files, err := m.List(d.path + "/klamm.wal")
+		files, err := m.List(home + "/klamm.wal")
 		if len(files) == 0 || err != nil {
 			return nil
 		}
-		name, pos = d.path+"/klamm.wal/"+files[c.rng.IntN(len(files))].Name(), c.rng.Int64N(c.opt.WALFileBytes)
+		name, pos = home+"/klamm.wal/"+files[c.rng.IntN(len(files))].Name(), c.rng.Int64N(c.opt.WALFileBytes)
 	} else {
 		dir := crashID.Dir()
 		if c.rng.IntN(2) == 0 {
@@ -723,10 +730,10 @@ func (c *crasher) damage(m *disk.Mem) error {
 			return nil
 		}
 		e := logs[dir][c.rng.IntN(len(logs[dir]))]
-		if e.end <= recoveryPoint(m, dir) {
+		if e.End <= recoveryPoint(m, dir) {
 			return nil
 		}
-		name, pos = "data/"+dir+"/"+e.LogName(), e.pos+c.rng.Int64N(int64(e.batches.Len())-e.head)
+		name, pos = "data/"+dir+"/"+e.LogName(), e.Pos+c.rng.Int64N(int64(e.Batches.Len())-e.Head)
 	}
 	f, err := m.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {

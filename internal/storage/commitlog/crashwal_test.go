@@ -7,6 +7,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/klamm/klamm/internal/storage/commitlog/walbinding"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -146,8 +147,8 @@ func (c *crasher) checkWithoutVolume(m *disk.Mem, opt DirOptions) error {
 // walHomeOn returns the directory that holds the write-ahead log of "data".
 func walHomeOn(m *disk.Mem) string {
 	meta, _ := ReadMeta(m, "data")
-	if meta.wal.id == "" {
+	if meta.wal.ID == "" {
 		return "data"
 	}
-	return (&Dir{meta: meta}).walHome(meta.wal.dir, meta.wal.id)
+	return walbinding.Home(meta.DirectoryID, meta.wal.Dir, meta.wal.ID)
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/klamm/klamm/internal/storage/commitlog/space"
 	"github.com/klamm/klamm/internal/storage/commitlog/stray"
 	"github.com/klamm/klamm/internal/storage/commitlog/summaryfile"
+	"github.com/klamm/klamm/internal/storage/commitlog/walbinding"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/storage/iosched"
 	"github.com/klamm/klamm/internal/storage/wal"
@@ -121,6 +122,16 @@ type cacheHooks struct {
 
 func (h hooks) any() bool { return h != hooks{} }
 
+func (h hooks) binding() walbinding.Bugs {
+	return walbinding.Bugs{
+		NoRecord:          h.noWALRecord,
+		NoCommitRecord:    h.noCommitRecord,
+		LostAsEmpty:       h.lostAsEmpty,
+		AbandonUnrecorded: h.abandonUnrecorded,
+		KeepGone:          h.keepGone,
+	}
+}
+
 func (h hooks) journal() journal.Bugs {
 	return journal.Bugs{UnmarkedBase: h.unmarkedBase, OldRecent: h.oldRecent}
 }
@@ -133,6 +144,7 @@ type Dir struct {
 	meta    Meta
 	lock    disk.Unlocker
 	journal *journal.Journal
+	binding *walbinding.Binding
 	wal     *wal.Log
 	recent  *journal.Recent
 	metrics *metrics
@@ -143,31 +155,24 @@ type Dir struct {
 	codecs  *record.Codecs
 	hooks   hooks
 
-	separate separateLog
-
 	// rebooted reports that the page cache may have been lost after the logs were written.
 	rebooted bool
 
 	scrubber       *Scrubber
 	watermarks     *journal.Watermarks
 	watermarkMoved atomic.Bool // some log has a high watermark to store
-	load           loadCounters
+	load           loadMeter
 
-	device         *iosched.Device
-	separateDevice func() *iosched.Device // of DirOptions.WALDir, once that exists
-	noWriteOut     atomic.Bool
-	checkpointDue  chan struct{}
+	device        *iosched.Device
+	checkpointDue chan struct{}
 
-	flushes   flushQueue
-	writeback writeback
-	scratch   sync.Pool
-	buffers   buffers
-	failure   atomic.Pointer[error]
-	noAlloc   atomic.Bool
-	noSyncAll atomic.Bool
-	began     time.Time // where clock starts
-	// syncAllFrom is the time, by clock, before which syncfs is not tried again.
-	syncAllFrom    atomic.Int64
+	commits        groupCommitter
+	writeback      writeback
+	scratch        sync.Pool
+	buffers        buffers
+	failure        atomic.Pointer[error]
+	noAlloc        atomic.Bool
+	began          time.Time     // where clock starts
 	use            atomic.Int32  // see activity.go
 	wake           chan struct{} // there is work for maintain
 	failed         chan struct{}
@@ -179,10 +184,9 @@ type Dir struct {
 	options map[Options]*Options
 	found   map[string]*Log // recovered and not opened yet
 	unread  []*Log          // with parts that recovery has not read
-	former  map[string]former
-	due     []*Log   // to be checkpointed
-	sealed  []sealed // sealed segments with open files, oldest first
-	clean   bool     // the last stop was clean, and the journal is complete
+	due     []*Log          // to be checkpointed
+	sealed  []sealed        // sealed segments with open files, oldest first
+	clean   bool            // the last stop was clean, and the journal is complete
 	closed  bool
 	timed   atomic.Bool // some log has flush.ms
 
@@ -227,11 +231,11 @@ func OpenDir(f disk.FS, dir string, o DirOptions) (*Dir, error) {
 		return nil, errors.Join(fmt.Errorf("open log directory %s: %w", dir, err), lock.Unlock())
 	}
 	d := &Dir{began: time.Now(), fs: f, path: dir, opt: o, meta: meta, lock: lock, cache: o.TailCache, hooks: o.hooks,
-		logs: map[string]*Log{}, options: map[Options]*Options{}, found: map[string]*Log{}, former: map[string]former{},
+		logs: map[string]*Log{}, options: map[Options]*Options{}, found: map[string]*Log{},
 		wake: make(chan struct{}, 1), failed: make(chan struct{}), logFailed: make(chan struct{}, 1), codecs: record.NewCodecs(1)}
 	d.indexes = o.Indexes
 	d.indexes.attach(d)
-	d.findDevices()
+	d.device = o.Devices.Get(disk.DeviceOf(f, dir))
 	d.checkpointDue = make(chan struct{}, 1)
 	d.scrubber = newScrubber(d)
 	d.metrics = newMetrics(dir, append(deviceMetrics(d), d.scrubber.collectors()...)...)
@@ -246,19 +250,21 @@ func OpenDir(f disk.FS, dir string, o DirOptions) (*Dir, error) {
 		return nil, errors.Join(fmt.Errorf("open log directory %s: %w", dir, err), lock.Unlock())
 	}
 	d.watermarks = journal.NewWatermarks(f, dir)
-	d.writeback.init()
-	d.flushes.cond.L = &d.flushes.mu
+	d.load = loadMeter{device: d.device, metrics: d.metrics, flushers: o.Flushers}
+	d.writeback.init(d.device, func() error { return d.journal.FlushDevice() }, d.fail)
 	d.scratch.New = func() any { return &scratch{} }
-	d.wal = d.newWAL()
-	d.separate.turn, d.separate.record = disk.NewTurn(), meta.wal
-	if err := d.findPreviousWAL(); err != nil {
+	d.binding = d.bindWAL()
+	d.wal = d.binding.Log()
+	d.load.binding = d.binding
+	d.commits.init(d)
+	if err := d.binding.FindPrevious(); err != nil {
 		d.Close()
 		return nil, err
 	}
 	d.space.MakeRoomToStart()
 	if err = d.metrics.register(o.Registerer); err == nil {
 		if d.journal, d.clean, err = journal.Open(f, dir, journal.Options{MakeRoom: d.space.UseBallast, Fail: d.fail, Bugs: d.hooks.journal()}); err == nil {
-			d.rebooted = d.journal.Rebooted() || d.withoutWAL()
+			d.rebooted = d.journal.Rebooted() || d.binding.Incomplete()
 			err = d.begin()
 		}
 	}
@@ -266,7 +272,7 @@ func OpenDir(f disk.FS, dir string, o DirOptions) (*Dir, error) {
 		err = d.upgrade()
 	}
 	if err == nil {
-		err = d.startSeparateWAL()
+		err = d.binding.Start()
 	}
 	if _, ok := errors.AsType[*journal.SyncError](err); ok {
 		journal.NoteFailedSync(d.fs, d.path)
@@ -299,6 +305,9 @@ func (o DirOptions) normal() DirOptions {
 	}
 	if o.TailCache == nil {
 		o.TailCache = NewTailCache(16 << 20)
+	}
+	if o.Devices == nil {
+		o.Devices = new(iosched.Devices)
 	}
 	if o.Indexes == nil {
 		o.Indexes = NewIndexCache(DefaultIndexBytes)
@@ -379,7 +388,7 @@ func (d *Dir) begin() (err error) {
 		return err
 	}
 	d.recent = journal.OpenRecent(d.fs, d.path, d.hooks.journal())
-	if !d.clean || d.separate.record.id != "" {
+	if !d.clean || d.binding.HasPrevious() {
 		list, err := d.fs.List(d.path)
 		if err != nil {
 			return err
@@ -432,11 +441,11 @@ func (d *Dir) begin() (err error) {
 // continue. Only a lack of file descriptors ends the start, because it says nothing about
 // the log.
 func (d *Dir) recoverAll(ids []ID) error {
-	old, shared, err := d.readShared()
+	previous, err := d.binding.ReadPrevious()
 	if err != nil {
 		return err
 	}
-	defer old.Close()
+	defer previous.Close()
 	unsynced := journal.HasFailedSync(d.fs, d.path)
 	var wg sync.WaitGroup
 	var mu sync.Mutex
@@ -460,7 +469,7 @@ func (d *Dir) recoverAll(ids []ID) error {
 					if u != nil {
 						l.id = u.ID
 					}
-					l.unreplayed = shared[id.Dir()]
+					l.unreplayed = previous.Entries[id.Dir()]
 					err = l.recover(u, d.recent.Unit(id.Dir()))
 				}
 				if err == nil && unsynced {
@@ -469,7 +478,7 @@ func (d *Dir) recoverAll(ids []ID) error {
 				none := errors.Is(err, disk.ErrNoDescriptor) || errors.Is(err, disk.ErrFull)
 				if err != nil && !none {
 					l.fail(fmt.Errorf("recover %s: %w", id.Dir(), err))
-					err = l.keepShared(shared[id.Dir()])
+					l.unreplayed, err = walbinding.CopyToMemory(previous.Entries[id.Dir()]) // for recoverAgain
 					none = err != nil
 				}
 				mu.Lock()
@@ -494,7 +503,7 @@ func (d *Dir) recoverAll(ids []ID) error {
 	if err := d.journal.Recovered(); err != nil {
 		return err
 	}
-	return d.retireWAL(old, shared)
+	return d.binding.Retire(previous, func(name string) bool { return d.found[name] != nil && d.found[name].failure() != nil })
 }
 
 // clock returns a time in ns that changes of the system's clock do not affect.
@@ -682,7 +691,7 @@ func (d *Dir) Open(id ID, o Options, onFlush func(flushedEnd int64)) (*Log, erro
 	l.compactor.setFirstOptions(opts)
 	l.flusher.onFlush = onFlush
 	d.mu.Lock()
-	l.store.gen = max(l.store.gen, d.former[name].gen)
+	l.store.gen = max(l.store.gen, d.binding.FirstGeneration(name))
 	d.logs[name] = l
 	d.mu.Unlock()
 	if opts.FlushBeforeAck || d.rebooted {
@@ -772,9 +781,7 @@ func (d *Dir) Close() error {
 		l.close()
 	}
 	d.indexes.detach(d)
-	d.wal.Close()
-	d.dropUnusedWAL()
-	d.closeSeparateWAL()
+	d.binding.Close()
 	if d.journal != nil {
 		d.journal.Close()
 	}
@@ -792,7 +799,7 @@ func (d *Dir) Close() error {
 func (d *Dir) Run(ctx context.Context) error {
 	var flushers, others sync.WaitGroup
 	for range d.opt.Flushers {
-		flushers.Go(d.flusher)
+		flushers.Go(d.commits.work)
 	}
 	inner, cancel := context.WithCancel(ctx)
 	others.Go(func() { d.maintain(inner) })
@@ -801,7 +808,7 @@ func (d *Dir) Run(ctx context.Context) error {
 	others.Go(func() { d.scrubber.run(inner) })
 	others.Go(func() { d.wal.Run(inner) })
 	for range writebackWorkers {
-		others.Go(func() { d.writeRanges(inner) })
+		others.Go(func() { d.writeback.work(inner) })
 	}
 	select {
 	case <-ctx.Done():
@@ -809,7 +816,7 @@ func (d *Dir) Run(ctx context.Context) error {
 	}
 	cancel()
 	others.Wait()
-	d.flushes.shut()
+	d.commits.queue.shut()
 	flushers.Wait()
 	err := d.Err()
 	if err == nil {
@@ -838,7 +845,7 @@ func (d *Dir) stop() error {
 		for _, l := range stale {
 			g.logs = append(g.logs, &l.flusher)
 		}
-		d.flushAll(&g) // the checkpoint flushes the rest one by one
+		d.commits.flushAll(&g) // the checkpoint flushes the rest one by one
 	}
 	if err := d.checkpointNow(stale); err != nil {
 		return err
@@ -850,7 +857,7 @@ func (d *Dir) stop() error {
 	if !whole {
 		return nil
 	}
-	if err := d.removeWAL(); err != nil {
+	if err := d.binding.Remove(); err != nil {
 		return fmt.Errorf("remove the write-ahead log of %s: %w", d.path, err)
 	}
 	if err := d.journal.MarkClean(); err != nil {
@@ -874,3 +881,6 @@ func (d *Dir) behind(logs []*Log) (stale []*Log) {
 	}
 	return stale
 }
+
+// Flushing reports whether any log of the directory is being flushed or waits for it.
+func (d *Dir) Flushing() bool { return d.wal.Busy() || d.commits.queue.active() }

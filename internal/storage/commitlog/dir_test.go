@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -338,7 +339,7 @@ func TestSealedSegmentsAreClosedOnceTheyAreSynced(t *testing.T) {
 
 func TestMetaPropertiesAreWrittenOnlyIfTheyCanBeRead(t *testing.T) {
 	f := disk.NewRAM()
-	longest := strings.Repeat("x", maxMeta+1-len(Meta{ClusterID: "x"}.text()))
+	longest := strings.Repeat("x", layout.MaxMetaBytes+1-len(Meta{ClusterID: "x"}.text()))
 
 	if err := InitDir(f, "data", Meta{ClusterID: longest + "x"}); err == nil {
 		t.Error("a file above the limit was written")

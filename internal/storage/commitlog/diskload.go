@@ -1,14 +1,13 @@
 package commitlog
 
 import (
-	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/commitlog/walbinding"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
@@ -30,14 +29,20 @@ type Load struct {
 	WALCommitTime, WALSaturated time.Duration
 }
 
-// loadCounters are the sources of Load.
-type loadCounters struct {
+// loadMeter counts what a directory asks of its disks, and tells their schedulers of its commits.
+type loadMeter struct {
+	device   *iosched.Device // of the segments
+	binding  *walbinding.Binding
+	metrics  *metrics
+	flushers int // how many fsyncs run at a time
+
+	// These only grow. They are the fields of Load, with times in ns.
 	commits, commitBytes, commitTime, appended, shared atomic.Int64
 	walCommitTime, walSaturated                        atomic.Int64
 
-	mu            sync.Mutex
-	saturated     time.Duration
-	own, separate time.Duration // what the devices had reported when saturated was last updated
+	mu sync.Mutex // guards the rest
+	// total is Load.Saturated as of the last call of saturated, and own and separate are what the two devices had reported then.
+	total, own, separate time.Duration
 }
 
 // Load returns what the directory has asked of its disks. It allocates nothing.
@@ -49,7 +54,7 @@ func (d *Dir) Load() Load {
 		CommitTime:  time.Duration(c.commitTime.Load()),
 		Appended:    c.appended.Load(),
 		Shared:      c.shared.Load(),
-		Saturated:   d.saturated(),
+		Saturated:   c.saturated(),
 
 		WALCommitTime: time.Duration(c.walCommitTime.Load()),
 		WALSaturated:  time.Duration(c.walSaturated.Load()),
@@ -58,55 +63,60 @@ func (d *Dir) Load() Load {
 
 // saturated returns Load.Saturated. Two devices are often saturated at the same time, so of each time between two calls, it
 // counts the worse one.
-func (d *Dir) saturated() time.Duration {
-	c := &d.load
+func (c *loadMeter) saturated() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	own, separate := d.device.Stats().Saturated, c.separate
-	if d.WALVolume() != "" {
-		separate = d.separateDevice().Stats().Saturated
+	own, separate := c.device.Stats().Saturated, c.separate
+	if device := c.binding.Device(); device != c.device {
+		separate = device.Stats().Saturated
 	}
 
 	if separate-c.separate > own-c.own {
 		c.walSaturated.Add(int64(separate - c.separate))
 	}
-	c.saturated += max(own-c.own, separate-c.separate)
+	c.total += max(own-c.own, separate-c.separate)
 	c.own, c.separate = own, separate
-	return c.saturated
+	return c.total
 }
 
 // committed notes an fsync on one of the directory's devices that an acknowledgement has waited for.
-func (d *Dir) committed(device *iosched.Device, bytes int64, took time.Duration) {
+func (c *loadMeter) committed(device *iosched.Device, bytes int64, took time.Duration) {
 	device.Committed(bytes, took)
-	d.load.committed(bytes, took)
-	if device != d.device {
-		d.load.walCommitTime.Add(int64(took))
+	c.count(bytes, took)
+	if device != c.device {
+		c.walCommitTime.Add(int64(took))
 	}
-}
-
-func (c *loadCounters) committed(bytes int64, took time.Duration) {
-	c.commits.Add(1)
-	c.commitBytes.Add(bytes)
-	c.commitTime.Add(int64(took))
 }
 
 // synced notes an fsync of a segment with so many dirty bytes that an acknowledgement has waited for. Without any, it ends the
 // commit that has written them out, beside the other flushers.
-func (d *Dir) synced(dirty int64, took time.Duration) {
+func (c *loadMeter) synced(dirty int64, took time.Duration) {
 	if dirty > 0 {
-		d.committed(d.device, dirty, took)
+		c.committed(c.device, dirty, took)
 	} else {
-		d.load.commitTime.Add(int64(took) / int64(d.opt.Flushers))
+		c.commitTime.Add(int64(took) / int64(c.flushers))
 	}
 }
 
-// findDevices gives the directory its schedulers.
-func (d *Dir) findDevices() {
-	devices := cmp.Or(d.opt.Devices, new(iosched.Devices))
+// walCommitted implements wal.Options.Written.
+func (c *loadMeter) walCommitted(n int, took time.Duration) {
+	c.metrics.shared.Add(float64(n))
+	c.metrics.flushed(took)
+	c.shared.Add(int64(n))
 
-	d.device = devices.Get(disk.DeviceOf(d.fs, d.path))
-	d.separateDevice = sync.OnceValue(func() *iosched.Device { return devices.Get(disk.DeviceOf(d.fs, d.opt.WALDir)) })
+	device := c.binding.Device()
+	c.committed(device, int64(n), took)
+	if device != c.device {
+		c.device.Appended(int64(n))
+	}
+}
+
+// count is committed for a commit that says nothing about its device, because it has waited for the scheduler.
+func (c *loadMeter) count(bytes int64, took time.Duration) {
+	c.commits.Add(1)
+	c.commitBytes.Add(bytes)
+	c.commitTime.Add(int64(took))
 }
 
 // classNames are the values of the label "class".
@@ -131,7 +141,7 @@ func deviceMetrics(d *Dir) []prometheus.Collector {
 	saturated := opts("disk_saturated_seconds_total", "Time in which the disk has held producers up.", iosched.Foreground)
 	window := opts("background_window_bytes", "Bytes of background I/O that the disk may have in flight.", iosched.Foreground)
 	all := []prometheus.Collector{
-		counter(saturated, func() float64 { return d.saturated().Seconds() }),
+		counter(saturated, func() float64 { return d.load.saturated().Seconds() }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts(window), func() float64 { return float64(d.device.Stats().Window) }),
 	}
 

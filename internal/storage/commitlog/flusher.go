@@ -49,7 +49,7 @@ func (lf *logFlusher) request() {
 	lf.queued = true
 	lf.store.st.Unlock()
 	if !queued {
-		lf.d.flushes.put(lf)
+		lf.d.commits.queue.put(lf)
 	}
 }
 
@@ -213,9 +213,9 @@ func (lf *logFlusher) syncSegments(until *syncPoint) (int64, error) {
 					"so check the disk before you restart the broker", lf.path(s.LogName()), err))
 			}
 			lf.d.metrics.flushed(time.Since(began))
-			lf.d.noteProgress(size - synced)
+			lf.d.writeback.noteProgress(size - synced)
 			if until == nil {
-				lf.d.synced(dirty, time.Since(began))
+				lf.d.load.synced(dirty, time.Since(began))
 			}
 		}
 		lf.store.st.Lock()

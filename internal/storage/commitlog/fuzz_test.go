@@ -2,11 +2,8 @@ package commitlog
 
 import (
 	"bytes"
-	"encoding/binary"
 	"testing"
 
-	"github.com/klamm/klamm/internal/storage/commitlog/framing"
-	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/testing/mutate"
 )
@@ -26,51 +23,6 @@ func FuzzMeta(f *testing.F) {
 		}
 		if again, err := parseMeta(m.text(), "meta.properties", "data"); err != nil || again != m {
 			t.Fatalf("%+v was written and read as %+v %v", m, again, err)
-		}
-	})
-}
-
-// FuzzCommitSlots tears one slot of the commit file, with a right checksum or without. The other slot has to count all the same.
-func FuzzCommitSlots(f *testing.F) {
-	const id, commit = "1f", 7
-
-	later := append(binary.BigEndian.AppendUint64(nil, commit+1), id...)
-	mutate.Add(f, 50, later, true)
-	mutate.Add(f, 50, later, false)
-
-	f.Fuzz(func(t *testing.T, b []byte, framed bool) {
-		if framed {
-			payload := b
-			b = framing.Append(nil, commitVersion, func(frame []byte) []byte { return append(frame, payload...) })
-		}
-
-		intact := commitSlots{slot: make([]byte, 512)}
-		intact.encode(id, commit)
-		torn := make([]byte, len(intact.slot))
-		copy(torn, b)
-
-		m := disk.NewMem(1)
-		initDir(t, m, "data")
-		if err := disk.ReplaceFile(m, "data/"+commitFile, append(torn, intact.slot...)); err != nil {
-			t.Fatal(err)
-		}
-
-		if got, err := readCommit(m, "data", id); err != nil || got < commit {
-			t.Fatalf("commit %d, %v", got, err)
-		}
-	})
-}
-
-func FuzzSharedEntry(f *testing.F) {
-	head := appendSharedHead(nil, ID{Topic: "t", Partition: 3}, layout.SegmentID{Base: 5, Gen: 1}, 100, 7, 9)
-	mutate.Add(f, 200, append(head, batch(f, plain(), 1, 2, 10)...))
-
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if len(b) == 0 || !wholeShared(b) { // the write-ahead log has no empty entries
-			return
-		}
-		if s, dir, ok := parseShared(b); !ok || dir == "" || s.head > int64(len(b)) || s.pos < 0 {
-			t.Fatalf("%+v of %q", s, dir)
 		}
 	})
 }

@@ -1,9 +1,11 @@
 package commitlog
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/klamm/klamm/internal/storage/iosched"
+	"github.com/klamm/klamm/internal/storage/wal"
 )
 
 // Each commit of the file system's journal writes the inode of every file that was appended to since the last one. With a
@@ -34,7 +36,7 @@ func (lf *logFlusher) point() syncPoint {
 
 // syncTogether makes everything durable in the segments of logs that was appended before the call. It calls failed for each log
 // where that fails.
-func (d *Dir) syncTogether(class iosched.Class, logs []*logFlusher, failed func(*logFlusher, error)) {
+func (w *writeback) syncTogether(class iosched.Class, logs []*logFlusher, failed func(*logFlusher, error)) {
 	points := make([]syncPoint, len(logs))
 	for i, lf := range logs {
 		lf.store.st.Lock()
@@ -43,24 +45,37 @@ func (d *Dir) syncTogether(class iosched.Class, logs []*logFlusher, failed func(
 	}
 
 	dirty := dirtyRanges(nil).collect(logs)
-	_ = d.writeOut(class, dirty) // the syncs report that the directory has stopped
+	_ = w.writeOut(class, dirty) // the syncs report that the directory has stopped
 	dirty.release()
 
 	for group := range slices.Chunk(points, syncGroup) {
-		d.syncPoints(class, group, failed)
+		w.syncPoints(class, group, failed)
 	}
 }
 
+// settleAll implements wal.Options.SettleAll.
+func (w *writeback) settleAll(owners []wal.Owner, overdue bool) (first error) {
+	logs := make([]*logFlusher, len(owners))
+	for i, o := range owners {
+		logs[i] = o.(*logFlusher)
+	}
+
+	w.syncTogether(syncClass(overdue), logs, func(lf *logFlusher, err error) {
+		first = cmp.Or(first, lf.unlessOffline(err))
+	})
+	return first
+}
+
 // syncPoints makes logs durable up to points that were written out.
-func (d *Dir) syncPoints(class iosched.Class, points []syncPoint, failed func(*logFlusher, error)) {
+func (w *writeback) syncPoints(class iosched.Class, points []syncPoint, failed func(*logFlusher, error)) {
 	ends := redirtied(points)
 	if len(ends) > 1 {
-		_ = d.writeOut(class, ends)
+		_ = w.writeOut(class, ends)
 	}
 	ends.release()
 
 	// The grant comes before the fsync locks, so that no commit of these logs waits for the scheduler.
-	grant := d.device.Acquire(class, iosched.OperationBytes)
+	grant := w.device.Acquire(class, iosched.OperationBytes)
 	for _, p := range points {
 		p.lf.fmu.Lock()
 		moved, err := p.lf.syncSegments(&p)
@@ -74,7 +89,7 @@ func (d *Dir) syncPoints(class iosched.Class, points []syncPoint, failed func(*l
 		if moved >= 0 {
 			grant.Done()
 			p.lf.tell(moved)
-			grant = d.device.Acquire(class, iosched.OperationBytes)
+			grant = w.device.Acquire(class, iosched.OperationBytes)
 		}
 	}
 	grant.Done()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
+	"github.com/klamm/klamm/internal/storage/commitlog/walbinding"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -40,7 +41,7 @@ type Log struct {
 	sinceRecent int64    // the same for klamm.recent
 	unread      []unread // for Dir.readUnread
 	// unreplayed are its entries in the last process's write-ahead log, until it is recovered.
-	unreplayed []sharedEntry
+	unreplayed []walbinding.Entry
 
 	base          *unitBase // of the last checkpoint, or nil if the next one cannot amend it
 	amended       bool      // an older release would have to read segments to complete the journal's unit
@@ -376,4 +377,47 @@ func (l *Log) close() {
 	l.tail.drop(false)
 	l.store.close()
 	l.countProducers()
+}
+
+// RequestFlush requests that everything is made durable that is appended now. onFlush is
+// called then.
+func (l *Log) RequestFlush() { l.flusher.request() }
+
+// FlushAlone makes everything durable that is appended now, in the caller's goroutine, and
+// reports true. This saves a single writer two changes of goroutine. If other logs are being
+// flushed, or were a moment ago, it only requests a flush, so that writers share it.
+func (l *Log) FlushAlone() bool {
+	if l.flusher.shared() {
+		return l.d.wal.CommitAlone()
+	}
+	l.RequestFlush()
+	return false
+}
+
+// FlushLikely reports whether callers of SyncAll are so busy that they will probably make everything durable that is appended now,
+// along with their own appends. It is no promise.
+func (l *Log) FlushLikely() bool { return l.flusher.shared() && l.d.wal.Joined() }
+
+// Sync makes everything durable that was appended before the call, and calls onFlush.
+// Concurrent callers share an fsync. The error is a KAFKA_STORAGE_ERROR, and the log is
+// offline.
+func (l *Log) Sync() error { return l.flusher.flush() }
+
+// SyncAll makes everything durable that logs of one directory have now, with as few fsyncs as possible. It is for callers
+// that do so in a loop, and may wait a moment for another one. If it fails, Bounds and Failed tell for which of the logs.
+func SyncAll(logs []*Log) {
+	var last uint64
+	for _, l := range logs {
+		if l.flusher.shared() {
+			last = max(last, l.flusher.lastCommit())
+		} else if len(logs) > 1 {
+			l.RequestFlush() // the directory flushes several at a time
+		}
+	}
+	if last > 0 {
+		logs[0].d.wal.Join(last)
+	}
+	for _, l := range logs {
+		_ = l.Sync()
+	}
 }

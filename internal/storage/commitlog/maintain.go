@@ -36,7 +36,7 @@ func (d *Dir) maintain(ctx context.Context) {
 			d.noteRecents()
 			d.indexes.shrink()
 			d.storeWatermarks()
-			_ = d.recordCommit() // it stops the directory, or tries again
+			_ = d.binding.RecordCommit() // it stops the directory, or tries again
 			if !tickTime.Before(remind) {
 				remind = tickTime.Add(checkpointEvery)
 				d.checkpointFlushed(now)
@@ -117,4 +117,20 @@ func (d *Dir) closeOldest() bool {
 		d.mu.Unlock()
 	}
 	return true
+}
+
+// flushOverdue requests flushes of logs whose records have waited for flush.ms.
+func (d *Dir) flushOverdue(ctx context.Context, now time.Time) {
+	if !d.timed.Load() {
+		return
+	}
+	clock := d.clock(now)
+	for l := range d.all() {
+		if ctx.Err() != nil {
+			return
+		}
+		if l.flusher.overdue(clock) {
+			l.RequestFlush()
+		}
+	}
 }

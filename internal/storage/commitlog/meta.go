@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
+	"github.com/klamm/klamm/internal/storage/commitlog/walbinding"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -25,17 +26,15 @@ type Meta struct {
 	DirectoryID [16]byte
 
 	format int
-	wal    walRecord
+	wal    walbinding.Record
 }
 
 const (
-	metaFile = "meta.properties"
 	// metaFormat is the format of everything in the directory. Klamm 0.2 has 1, and takes
 	// a gap between offsets for the end of a log.
 	metaFormat = 2
-	// walFormat replaces metaFormat while there is a walRecord. Releases up to 0.6 would ignore that, and refuse this format.
+	// walFormat replaces metaFormat while there is a walbinding.Record. Releases up to 0.6 would ignore that, and refuse this format.
 	walFormat = 3
-	maxMeta   = 64 << 10
 )
 
 // kafkaFiles are what Apache Kafka leaves in its log directories.
@@ -43,6 +42,10 @@ var kafkaFiles = []string{
 	"recovery-point-offset-checkpoint", "replication-offset-checkpoint", "log-start-offset-checkpoint",
 	"cleaner-offset-checkpoint", ".kafka_cleanshutdown", "bootstrap.checkpoint",
 }
+
+// ErrForeign is wrapped when a directory belongs to somebody else: another cluster,
+// another node, a newer format, or Apache Kafka. Nothing in it has been touched.
+var ErrForeign = layout.ErrForeign
 
 // NewDirectoryID draws a directory id. Its text (base64url) never begins with a dash: a command line
 // would take that for a flag.
@@ -63,7 +66,7 @@ func NewDirectoryID() (id [16]byte) {
 func InitDir(f disk.FS, dir string, m Meta) error {
 	switch _, err := ReadMeta(f, dir); {
 	case err == nil:
-		return fmt.Errorf("format %s: it has a %s already; remove the directory's content to start anew", dir, metaFile)
+		return fmt.Errorf("format %s: it has a %s already; remove the directory's content to start anew", dir, layout.MetaFile)
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
@@ -100,16 +103,16 @@ func writeMeta(f disk.FS, dir string, m Meta) error {
 	}
 
 	text := m.text()
-	if len(text) > maxMeta {
+	if len(text) > layout.MaxMetaBytes {
 		return fmt.Errorf("format %s: the cluster id has %d bytes; use a shorter one", dir, len(m.ClusterID))
 	}
-	return disk.ReplaceFile(f, path.Join(dir, metaFile), text)
+	return disk.ReplaceFile(f, path.Join(dir, layout.MetaFile), text)
 }
 
 // text returns the content of meta.properties.
 func (m Meta) text() []byte {
 	format := metaFormat
-	if m.wal != (walRecord{}) {
+	if m.wal != (walbinding.Record{}) {
 		format = walFormat
 	}
 
@@ -118,14 +121,14 @@ func (m Meta) text() []byte {
 		b = fmt.Appendf(b, "cluster.id=%s\n", m.ClusterID)
 	}
 	b = fmt.Appendf(b, "node.id=%d\ndirectory.id=%s\n", m.NodeID, base64.RawURLEncoding.EncodeToString(m.DirectoryID[:]))
-	return m.wal.append(b)
+	return m.wal.Append(b)
 }
 
 // ReadMeta reads a log directory's meta.properties. The error is fs.ErrNotExist for
 // a directory that is absent or empty, and ErrForeign for one that is not ours.
 func ReadMeta(f disk.FS, dir string) (Meta, error) {
-	name := path.Join(dir, metaFile)
-	b, err := disk.ReadFile(f, name, maxMeta)
+	name := path.Join(dir, layout.MetaFile)
+	b, err := disk.ReadFile(f, name, layout.MaxMetaBytes)
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
 			return Meta{}, err
@@ -157,7 +160,7 @@ func parseMeta(b []byte, name, dir string) (Meta, error) {
 	}
 	if p["klamm.format"] == "" {
 		if p["version"] != "" {
-			return Meta{}, fmt.Errorf("%w: %s is Apache Kafka's data directory (its %s has version=%s); give klamm a directory of its own", ErrForeign, dir, metaFile, p["version"])
+			return Meta{}, fmt.Errorf("%w: %s is Apache Kafka's data directory (its %s has version=%s); give klamm a directory of its own", ErrForeign, dir, layout.MetaFile, p["version"])
 		}
 		return Meta{}, fmt.Errorf("%w: %s has no klamm.format", ErrForeign, name)
 	}
@@ -182,7 +185,7 @@ func parseMeta(b []byte, name, dir string) (Meta, error) {
 	m.DirectoryID = [16]byte(d)
 	if format == walFormat {
 		var ok bool
-		if m.wal, ok = parseWALRecord(p); !ok {
+		if m.wal, ok = walbinding.ParseRecord(p); !ok {
 			return Meta{}, fmt.Errorf("%s: wal.dir or wal.id is missing or malformed; restore the file", name)
 		}
 	}
@@ -205,12 +208,8 @@ func refuseUnknown(f disk.FS, dir string) error {
 			}
 		}
 		if _, ok := layout.ParseDir(e.Name()); ok && e.IsDir() {
-			return fmt.Errorf("%w: %s holds %s, and no %s says which cluster that belongs to; restore that file, or give klamm an empty directory", ErrForeign, dir, e.Name(), metaFile)
+			return fmt.Errorf("%w: %s holds %s, and no %s says which cluster that belongs to; restore that file, or give klamm an empty directory", ErrForeign, dir, e.Name(), layout.MetaFile)
 		}
 	}
 	return nil
 }
-
-// ErrForeign is wrapped when a directory belongs to somebody else: another cluster,
-// another node, a newer format, or Apache Kafka. Nothing in it has been touched.
-var ErrForeign = layout.ErrForeign

@@ -28,7 +28,7 @@ func TestNothingIsDurableInFilesThatAreGone(t *testing.T) {
 	} {
 		for how, flush := range map[string]func(d *Dir, l *Log){
 			"one log":   func(_ *Dir, l *Log) { _ = l.Sync() },
-			"many logs": func(d *Dir, l *Log) { d.flushAll(&group{logs: []*logFlusher{&l.flusher}}) },
+			"many logs": func(d *Dir, l *Log) { d.commits.flushAll(&group{logs: []*logFlusher{&l.flusher}}) },
 			"no flush":  func(d *Dir, _ *Log) { d.lookForFiles(time.Now()) },
 		} {
 			t.Run(name+", "+how, func(t *testing.T) {

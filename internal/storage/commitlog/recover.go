@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
+	"github.com/klamm/klamm/internal/storage/commitlog/walbinding"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -29,9 +30,9 @@ type recovery struct {
 	// What the log takes over afterwards.
 	state      logState
 	prod       producer.Table
-	unreplayed []sharedEntry // the log's entries in the last process's write-ahead log; nil after success
-	unread     []unread      // what only klamm.recent vouches for
-	unsynced   int64         // bytes that are not known to be durable
+	unreplayed []walbinding.Entry // the log's entries in the last process's write-ahead log; nil after success
+	unread     []unread           // what only klamm.recent vouches for
+	unsynced   int64              // bytes that are not known to be durable
 
 	known   []layout.Segment // the segments in the journal
 	durable int64            // the offset below which everything was synced before the crash

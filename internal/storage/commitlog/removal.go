@@ -121,7 +121,7 @@ func (d *Dir) moveAside(l *Log, why removalReason) error {
 		u = d.finish(l)
 	}
 	l.close()
-	d.remember(l)
+	d.binding.NoteDeleted(name, &l.flusher.inWAL, l.store.gen)
 	// A running flush still finds its files under their names. The next one finds the log
 	// closed.
 	l.flusher.fmu.Lock()

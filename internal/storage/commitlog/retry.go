@@ -1,7 +1,6 @@
 package commitlog
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 )
@@ -29,20 +28,6 @@ func (l *Log) Retry() error {
 	}
 	l.mu.Unlock()
 	return l.flusher.settle() // the write-ahead log has dropped its entries meanwhile
-}
-
-// keepShared keeps the write-ahead log's entries for a log that could not be recovered, for recoverAgain.
-func (l *Log) keepShared(entries []sharedEntry) error {
-	l.unreplayed = nil
-	for _, e := range entries {
-		b := make([]byte, e.batches.Len())
-		if n, err := e.batches.ReadAt(b, 0); n < len(b) {
-			return fmt.Errorf("read the write-ahead log: %w", err)
-		}
-		e.batches = bytes.NewReader(b)
-		l.unreplayed = append(l.unreplayed, e)
-	}
-	return nil
 }
 
 // recoverAgain returns a new log in the place of one that could not be opened. It has an error too if the cause remains.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -57,7 +58,7 @@ func TestADirectoryOfVersion02IsKeptAndRaised(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			text, err := os.ReadFile(filepath.Join(dir, metaFile))
+			text, err := os.ReadFile(filepath.Join(dir, layout.MetaFile))
 			if err != nil || !strings.Contains(string(text), "\nklamm.format=2\n") {
 				t.Errorf("%s: %v", text, err)
 			}

@@ -206,7 +206,7 @@ func TestTruncationRequestsAFlushOfWhatIsLeft(t *testing.T) {
 	d, logs := sharedDir(t, disk.NewMem(1), "a")
 	defer d.Close()
 	l := logs[0]
-	d.flushes.logs, l.flusher.queued = nil, false // from before
+	d.commits.queue.logs, l.flusher.queued = nil, false // from before
 	for range 2 {
 		appendOne(t, l, batch(t, plain(), 1, 1, 100), true)
 	}
@@ -215,9 +215,9 @@ func TestTruncationRequestsAFlushOfWhatIsLeft(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.wal.Commit()
-	d.flushes.mu.Lock()
-	defer d.flushes.mu.Unlock()
-	if b := l.Bounds(); b.Flushed < b.End && len(d.flushes.logs) == 0 {
+	d.commits.queue.mu.Lock()
+	defer d.commits.queue.mu.Unlock()
+	if b := l.Bounds(); b.Flushed < b.End && len(d.commits.queue.logs) == 0 {
 		t.Errorf("%+v, and no flush is requested", b)
 	}
 }

@@ -129,7 +129,7 @@ func TestALostLogIsRefusedUntilItIsBack(t *testing.T) {
 		v.m.Crash()
 		intact := v.m.Clone(0)
 
-		v.must(lose(v, old, path.Join(v.d.separate.home, "klamm.wal")))
+		v.must(lose(v, old, path.Join(walHomeOn(v.m), "klamm.wal")))
 		changes := v.m.Ops()
 		err := v.open("data", DirOptions{})
 		if _, ok := errors.AsType[*LostWALError](err); !ok || !strings.Contains(err.Error(), want) || v.m.Ops() != changes {
@@ -165,7 +165,7 @@ func TestALogHasNoHoleAfterItsDamagedWriteAheadLogWasGivenUp(t *testing.T) {
 		v.write()
 		v.m.Crash()
 
-		files := path.Join(v.d.separate.home, "klamm.wal")
+		files := path.Join(walHomeOn(v.m), "klamm.wal")
 		list, err := v.m.List(files)
 		v.must(err)
 		file, err := v.m.Open(path.Join(files, list[0].Name()))
@@ -196,7 +196,7 @@ func TestAFailedVolumeIsAbandonedBeforeTheNextAcknowledgement(t *testing.T) {
 			v.l.flusher.onFlush = func(int64) { v.wantFormat(metaFormat) }
 			fault(v.m)
 			v.acknowledge()
-			if v.d.AbandonedWAL() == nil || v.d.separateWAL() {
+			if v.d.AbandonedWAL() == nil || v.d.wal.OnVolume() {
 				t.Fatal("the volume is still in use")
 			}
 
@@ -238,7 +238,7 @@ func TestWritersContinueWhileAVolumeIsAbandoned(t *testing.T) {
 				})
 			}
 			all.Wait()
-			for v.d.separateWAL() { // a full log may have refused all appends since the fault
+			for v.d.wal.OnVolume() { // a full log may have refused all appends since the fault
 				v.write()
 			}
 

@@ -21,16 +21,30 @@ const (
 	maxThrottle = 250 * time.Millisecond
 )
 
-// writeback has the appends that nobody syncs written out. Left to itself, the kernel collects gigabytes and
-// writes them all at once, and every fsync on that disk waits for seconds. It makes nothing durable.
+// writeback hands dirty pages to the directory's device in the steps that its scheduler grants (writeout.go). It does so before
+// the syncs in the background (groupsync.go), and for the appends that nobody syncs. Left to itself, the kernel collects gigabytes
+// of those and writes them all at once, and every fsync on that disk waits for seconds. Writing out makes nothing durable.
 type writeback struct {
-	enabled   atomic.Bool
-	limit     int64 // of backlog, above which Throttle waits
-	queue     chan queuedRange
-	drained   chan struct{} // has a value after a range was written
-	backlog   atomic.Int64  // bytes in queue
-	unflushed atomic.Int64  // bytes written since the disk's cache was flushed
-	progress  atomic.Int64  // when a large write last reached the disk, by the directory's clock; 0 for never
+	device     *iosched.Device
+	flushCache func() error      // flushes the disk's own cache
+	fail       func(error) error // stops the directory
+	began      time.Time         // where progress counts from
+
+	// noWriteOut is set for good once the system has refused to write a range out.
+	noWriteOut atomic.Bool
+	// unflushed is the bytes that were written out since the disk's cache was flushed.
+	unflushed atomic.Int64
+	// progress is when a large write last reached the disk, in ns after began; 0 for never.
+	progress atomic.Int64
+
+	// enabled is set for good by Dir.PaceWriteback. Until then, queue is empty.
+	enabled atomic.Bool
+	queue   chan queuedRange
+	// backlog is the bytes of the ranges that are in queue or being written. Above limit, Log.Throttle waits.
+	backlog atomic.Int64
+	limit   int64
+	// drained has a value after a range was written.
+	drained chan struct{}
 }
 
 // queuedRange is a part of a segment that waits to be written.
@@ -40,8 +54,14 @@ type queuedRange struct {
 	from, to int64
 }
 
-func (w *writeback) init() {
-	w.queue, w.drained = make(chan queuedRange, 2*maxBacklog/writebackStep), make(chan struct{}, 1)
+func (w *writeback) init(device *iosched.Device, flushCache func() error, fail func(error) error) {
+	w.device = device
+	w.flushCache = flushCache
+	w.fail = fail
+	w.began = time.Now()
+
+	w.queue = make(chan queuedRange, 2*maxBacklog/writebackStep)
+	w.drained = make(chan struct{}, 1)
 	w.limit = maxBacklog
 	if total, _, err := disk.Memory(); err == nil {
 		w.limit = min(max(total/50, 8*writebackStep), maxBacklog)
@@ -54,7 +74,7 @@ func (d *Dir) PaceWriteback() { d.writeback.enabled.Store(true) }
 
 // SinceProgress returns how long ago a large write last reached the disk. A disk that is busy is not hung.
 func (d *Dir) SinceProgress() time.Duration {
-	return time.Duration(d.clock(time.Now()) - d.writeback.progress.Load())
+	return time.Since(d.writeback.began) - time.Duration(d.writeback.progress.Load())
 }
 
 // throttle implements Log.Throttle.
@@ -102,9 +122,8 @@ func dirtyLimit(o *Options) int64 {
 	return writebackStep
 }
 
-// writeRanges writes what is queued until ctx ends.
-func (d *Dir) writeRanges(ctx context.Context) {
-	w := &d.writeback
+// work writes what is queued until ctx ends.
+func (w *writeback) work(ctx context.Context) {
 	var dirty dirtyRanges
 	for {
 		select {
@@ -115,7 +134,7 @@ func (d *Dir) writeRanges(ctx context.Context) {
 			dirty = dirty.add(r.writer.store, r.s, r.from, r.to)
 			r.writer.store.st.Unlock()
 
-			_ = d.writeOut(syncClass(w.backlog.Load() > w.limit/2), dirty) // an error stops the directory
+			_ = w.writeOut(syncClass(w.backlog.Load() > w.limit/2), dirty) // an error stops the directory
 			dirty = dirty.release()
 
 			r.writer.dirtyRanges.Add(-1)
@@ -134,8 +153,8 @@ func syncClass(overdue bool) iosched.Class {
 }
 
 // noteProgress notes that an fsync has made n bytes durable, and has flushed what was written out before.
-func (d *Dir) noteProgress(n int64) {
-	if max(n, d.writeback.unflushed.Swap(0)) >= writebackStep/2 {
-		d.writeback.progress.Store(d.clock(time.Now()))
+func (w *writeback) noteProgress(n int64) {
+	if max(n, w.unflushed.Swap(0)) >= writebackStep/2 {
+		w.progress.Store(int64(time.Since(w.began)))
 	}
 }

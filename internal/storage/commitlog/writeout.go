@@ -90,12 +90,12 @@ func (rs dirtyRanges) cut(bytes int64) (n int, end int64) {
 
 // writeOut hands ranges to the device as its scheduler allows, and waits until it has them. That makes nothing durable. An error
 // stops the directory, like that of an fsync, because the kernel reports it only once.
-func (d *Dir) writeOut(class iosched.Class, rs dirtyRanges) error {
-	if len(rs) == 0 || !d.canWriteOut(rs[0].h.f) {
+func (w *writeback) writeOut(class iosched.Class, rs dirtyRanges) error {
+	if len(rs) == 0 || !w.canWriteOut(rs[0].h.f) {
 		return nil
 	}
 
-	grant := d.device.Stream(class)
+	grant := w.device.Stream(class)
 	defer func() { grant.Done() }()
 
 	for len(rs) > 0 {
@@ -105,16 +105,16 @@ func (d *Dir) writeOut(class iosched.Class, rs dirtyRanges) error {
 		last := &rs[n-1]
 		to := last.to
 		last.to = end
-		err := d.writeStep(rs[:n])
+		err := w.writeStep(rs[:n])
 		if err == nil && class != iosched.Foreground {
-			err = d.flushDevice(grant.Bytes)
+			err = w.flushDevice(grant.Bytes)
 		}
 		if errors.Is(err, errors.ErrUnsupported) {
-			d.noWriteOut.Store(true)
+			w.noWriteOut.Store(true)
 			return nil
 		}
 		if err != nil {
-			return d.fail(fmt.Errorf("write to the disk: %w; some of what was written is lost, "+
+			return w.fail(fmt.Errorf("write to the disk: %w; some of what was written is lost, "+
 				"so check the disk before you restart the broker", err))
 		}
 
@@ -126,13 +126,13 @@ func (d *Dir) writeOut(class iosched.Class, rs dirtyRanges) error {
 	return nil
 }
 
-func (d *Dir) canWriteOut(f disk.File) bool {
+func (w *writeback) canWriteOut(f disk.File) bool {
 	_, ok := f.(disk.WriteBacker)
-	return ok && !d.noWriteOut.Load()
+	return ok && !w.noWriteOut.Load()
 }
 
 // writeStep writes ranges at the same time.
-func (d *Dir) writeStep(rs dirtyRanges) error {
+func (w *writeback) writeStep(rs dirtyRanges) error {
 	for _, r := range rs[1:] {
 		if f, ok := r.h.f.(disk.WriteBacker); ok {
 			f.StartWriteBack(r.from, r.to-r.from)
@@ -158,14 +158,14 @@ func (d *Dir) writeStep(rs dirtyRanges) error {
 }
 
 // flushDevice counts bytes that were written out, and flushes the disk's own cache if no fsync has for a while.
-func (d *Dir) flushDevice(written int64) error {
-	if d.writeback.unflushed.Add(written) < deviceFlush {
+func (w *writeback) flushDevice(written int64) error {
+	if w.unflushed.Add(written) < deviceFlush {
 		return nil
 	}
 
-	err := d.journal.FlushDevice()
+	err := w.flushCache()
 	if err == nil {
-		d.noteProgress(0)
+		w.noteProgress(0)
 	}
 	return err
 }
@@ -176,18 +176,18 @@ func (l *Log) WriteOut(class iosched.Class) {
 	l.writer.copying.Store(true)
 
 	rs := dirtyRanges(nil).collect([]*logFlusher{&l.flusher})
-	_ = l.d.writeOut(class, rs)
+	_ = l.d.writeback.writeOut(class, rs)
 	rs.release()
 }
 
 // writeInSteps is WriteAt for bytes that will be written out in the background. Linux sizes the page cache's units by the
 // write that creates them, and only writes whole units to the device. So one large write would make each step as large.
-func (d *Dir) writeInSteps(f disk.File, b []byte, pos int64) (done int, err error) {
-	if !d.canWriteOut(f) {
+func (w *writeback) writeInSteps(f disk.File, b []byte, pos int64) (done int, err error) {
+	if !w.canWriteOut(f) {
 		return f.WriteAt(b, pos)
 	}
 
-	step := d.device.Step()
+	step := w.device.Step()
 	for done < len(b) && err == nil {
 		at := pos + int64(done)
 		end := min(int(nextMultiple(at, step)-pos), len(b))

@@ -54,7 +54,7 @@ func (sw *segmentWriter) put(s *segment, pieces [][]byte, n int, o *Options, buf
 	switch {
 	case len(pieces) == 1 && sw.copying.Load():
 		sw.copying.Store(false)
-		done, err = sw.d.writeInSteps(f, pieces[0], s.size)
+		done, err = sw.d.writeback.writeInSteps(f, pieces[0], s.size)
 	case len(pieces) == 1:
 		done, err = f.WriteAt(pieces[0], s.size)
 	case n <= copyPieces:

@@ -47,3 +47,10 @@ func (d Dir) ReadCache(name string, pos, limit int64) ([]byte, error) {
 // ErrForeign is wrapped when a directory belongs to somebody else: another cluster,
 // another node, a newer format, or Apache Kafka. Nothing in it has been touched.
 var ErrForeign = errors.New("the log directory is not ours")
+
+const (
+	// MetaFile is the file that says whose a log directory is.
+	MetaFile = "meta.properties"
+	// MaxMetaBytes limits its size.
+	MaxMetaBytes = 64 << 10
+)

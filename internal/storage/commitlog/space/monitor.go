@@ -153,6 +153,12 @@ func (m *Monitor) Spare() (int64, error) {
 	return free - m.reserved(), err
 }
 
+// HasSpare reports whether appends are accepted, and more than n bytes are spare.
+func (m *Monitor) HasSpare(n int64) bool {
+	spare, err := m.Spare()
+	return err == nil && !m.Full() && spare > n
+}
+
 // Short returns how many bytes should be free and are not, so that deleted topics have to go before appends are refused.
 func (m *Monitor) Short() int64 {
 	_, free, err := m.measure()

@@ -1,77 +1,15 @@
-package commitlog
+package walbinding
 
 import (
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"path"
-	"strconv"
 	"time"
 
 	"github.com/klamm/klamm/internal/storage/commitlog/framing"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
-
-// This file has what a log directory stores about a separate write-ahead log. docs/reference/format/write-ahead-log.md has the
-// formats.
-
-// walRecord is the part of meta.properties about a separate write-ahead log. The zero value means that the log directory is
-// complete by itself.
-type walRecord struct {
-	dir  string // DirOptions.WALDir when the log was created
-	id   string // of the log that the next start needs, or ""
-	lost string // the id of a log that a start has done without, until Dir.ForgetLostWAL
-}
-
-func (r walRecord) append(b []byte) []byte {
-	if r.id != "" {
-		b = fmt.Appendf(b, "wal.dir=%q\nwal.id=%s\n", r.dir, r.id)
-	}
-	if r.lost != "" {
-		b = fmt.Appendf(b, "wal.lost=%s\n", r.lost)
-	}
-	return b
-}
-
-// parseWALRecord reads the properties of a directory with walFormat.
-func parseWALRecord(p map[string]string) (r walRecord, ok bool) {
-	r = walRecord{id: p["wal.id"], lost: p["wal.lost"]}
-	if r.id == "" {
-		return r, r.lost != ""
-	}
-	if _, err := strconv.ParseUint(r.id, 16, 64); err != nil {
-		return r, false
-	}
-
-	var err error
-	r.dir, err = strconv.Unquote(p["wal.dir"])
-	return r, err == nil
-}
-
-// recordWAL changes the record durably. On a full disk it uses the space of the ballast.
-func (d *Dir) recordWAL(change func(*walRecord)) error {
-	s := &d.separate
-	s.turn.Lock()
-	defer s.turn.Unlock()
-
-	m := d.meta
-	m.wal = s.record
-	change(&m.wal)
-	if m.wal == s.record {
-		return nil
-	}
-
-	err := writeMeta(d.fs, d.path, m)
-	if errors.Is(err, disk.ErrFull) && d.space.RemoveBallast() {
-		err = writeMeta(d.fs, d.path, m)
-	}
-	if err != nil {
-		return fmt.Errorf("write %s: %w", path.Join(d.path, metaFile), err)
-	}
-
-	s.record = m.wal
-	return nil
-}
 
 const (
 	// commitFile has the number of a commit that the separate log is known to have. It consists of two slots of one sector, which
@@ -132,23 +70,22 @@ func readCommit(f disk.FS, dir, id string) (commit uint64, err error) {
 	return commit, err
 }
 
-// recordCommit makes it durable how far the separate log has come, so that the next start recognizes an older copy of it.
-func (d *Dir) recordCommit() error {
-	if !d.separateWAL() || d.hooks.noCommitRecord {
+// RecordCommit makes it durable how far the separate log has come, so that the next start recognizes an older copy of it.
+func (b *Binding) RecordCommit() error {
+	if !b.log.OnVolume() || b.opt.Bugs.NoCommitRecord {
 		return nil
 	}
 
-	s := &d.separate
-	s.turn.Lock()
-	defer s.turn.Unlock()
+	b.turn.Lock()
+	defer b.turn.Unlock()
 
-	c, commit := &s.commits, d.wal.VolumeCommit()
-	if c.file == nil || s.record.id == "" || commit == c.commit {
+	c, commit := &b.commits, b.log.VolumeCommit()
+	if c.file == nil || b.record.ID == "" || commit == c.commit {
 		return nil
 	}
 
 	began := time.Now()
-	c.encode(s.record.id, commit)
+	c.encode(b.record.ID, commit)
 	_, err := c.file.WriteAt(c.slot, int64(c.next*len(c.slot)))
 	if errors.Is(err, disk.ErrFull) || errors.Is(err, disk.ErrNoDescriptor) {
 		return err // the next call tries again
@@ -157,11 +94,11 @@ func (d *Dir) recordCommit() error {
 		err = c.file.Sync()
 	}
 	if err != nil {
-		return d.fail(fmt.Errorf("write %s: %w", c.file.Name(), err))
+		return b.opt.Fail(fmt.Errorf("write %s: %w", c.file.Name(), err))
 	}
 
 	// The device of the segments has few other commits that would show the scheduler its latency.
-	d.device.Committed(int64(len(c.slot)), time.Since(began))
+	b.opt.Device.Committed(int64(len(c.slot)), time.Since(began))
 
 	c.commit = commit
 	c.next = 1 - c.next
