@@ -100,6 +100,14 @@ type EagerCommitter interface {
 	NeedsCommit() bool
 }
 
+// CommitBarrier is a sink task with records at which it may stop with a [Loss], after which an operator repairs the target. A task
+// that restarts must not write earlier records again then, because that would undo the repair.
+type CommitBarrier interface {
+	// NeedsCommitBefore reports whether a record is one of those. The worker then puts and flushes all earlier records, and
+	// commits their offsets, before it passes this one to Put.
+	NeedsCommitBefore(Record) bool
+}
+
 // Flusher is a sink task that buffers records, and so decides which offsets may be committed.
 type Flusher interface {
 	// Flush is called about once a second, even without new records, and before the task loses partitions or stops. next holds, for

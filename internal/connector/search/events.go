@@ -14,7 +14,7 @@ func (t *task) rowOf(r connect.Record) (row connect.Record, keep bool, err error
 	if event == nil || t.builder.idSource(r.Topic) != idFromKey || t.builder.stream != "" {
 		return r, true, nil
 	}
-	if event.Get("op") == "t" {
+	if isTruncation(r) {
 		return r, false, t.truncate(r)
 	}
 	if !values.HasFields(r.Key) {
@@ -24,6 +24,12 @@ func (t *task) rowOf(r connect.Record) (row connect.Record, keep bool, err error
 	r.ValueSchema = event.Schema.Fields[event.Schema.FieldIndex("after")].Schema
 	r.Value = event.Get("after")
 	return r, true, nil
+}
+
+// isTruncation reports whether a record is the change event of a truncation.
+func isTruncation(r connect.Record) bool {
+	event := values.ChangeEvent(r.Value)
+	return event != nil && event.Get("op") == "t"
 }
 
 // truncate leaves a truncation to an operator. A delete by query would raise the versions of the documents, so after a crash it

@@ -12,7 +12,6 @@ import (
 	"github.com/klamm/klamm/internal/connector/httpclient"
 	"github.com/klamm/klamm/internal/connector/ledger"
 	"github.com/klamm/klamm/internal/data/unavailable"
-	"github.com/klamm/klamm/internal/data/values"
 )
 
 const (
@@ -63,7 +62,7 @@ func (t *task) Put(ctx context.Context, records []connect.Record) error {
 		var rows []connect.Record
 		for _, r := range pending {
 			// The task may stop at a truncation, and the operator then expects all earlier rows in the index.
-			if event := values.ChangeEvent(r.Value); event != nil && event.Get("op") == "t" {
+			if isTruncation(r) {
 				if err := t.write(ctx, rows); err != nil {
 					return err
 				}
@@ -115,6 +114,9 @@ func (t *task) Revoke(partitions []connect.TopicPartition) {
 
 // NeedsCommit implements connect.EagerCommitter. A record with a gap is bad if it is repeated after its document was deleted.
 func (t *task) NeedsCommit() bool { return t.hadGaps }
+
+// NeedsCommitBefore implements connect.CommitBarrier. An operator empties the index at a truncation.
+func (t *task) NeedsCommitBefore(r connect.Record) bool { return isTruncation(r) }
 
 // Close implements connect.SinkTask.
 func (t *task) Close() error {

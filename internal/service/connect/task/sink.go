@@ -171,7 +171,7 @@ func (s *sink) loop(cl *kgo.Client) error {
 			defer release()
 			polled := fetches.Records()
 			defer recycle(polled)
-			if err := errors.Join(s.copy(polled), s.fetchError(cl, fetches), s.fetches.large.check()); err != nil {
+			if err := errors.Join(s.copy(cl, polled), s.fetchError(cl, fetches), s.fetches.large.check()); err != nil {
 				return err
 			}
 			eager, ok := s.task.(connect.EagerCommitter)
@@ -231,12 +231,14 @@ func (s *sink) fetchError(cl *kgo.Client, fetches kgo.Fetches) error {
 }
 
 // copy puts the records before a bad one too, so that the task stops exactly there.
-func (s *sink) copy(polled []*kgo.Record) error {
+func (s *sink) copy(cl *kgo.Client, polled []*kgo.Record) error {
 	s.batch = slices.Grow(s.batch[:0], len(polled))
 	batch := s.batch
 	defer clear(batch[:len(polled)])
 	var skipped []rejection
 	var failure error
+	barrier, _ := s.task.(connect.CommitBarrier)
+	first := 0 // of the polled records that are not put yet
 	for i, in := range polled {
 		if in.Attrs.IsControl() {
 			continue
@@ -258,21 +260,45 @@ func (s *sink) copy(polled []*kgo.Record) error {
 			polled = polled[:i]
 			break
 		}
-		if kept {
-			batch = batch[:len(batch)+1]
+		if !kept {
+			continue
 		}
+
+		if barrier != nil && barrier.NeedsCommitBefore(*out) {
+			if err := s.put(polled[first:i], batch, skipped); err != nil {
+				return err
+			}
+			if err := s.commitAll(cl); err != nil {
+				return err
+			}
+			first, batch, skipped = i, batch[len(batch):], nil // the next batch begins with out
+		}
+		batch = batch[:len(batch)+1]
 	}
-	if len(polled) == 0 {
-		return failure
-	}
-	if err := s.put(polled, batch, skipped); err != nil {
+	if err := s.put(polled[first:], batch, skipped); err != nil {
 		return err
 	}
 	return failure
 }
 
+// commitAll flushes and commits what was put. If the commit fails, so does the task: it cannot wait for the next one, and a
+// retry could wait for a rebalance that the task itself holds up.
+func (s *sink) commitAll(cl *kgo.Client) error {
+	if err := s.flush(); err != nil {
+		return err
+	}
+	if err := s.tryCommit(cl); err != nil {
+		return KafkaError(fmt.Errorf("commit offsets: %w", err))
+	}
+	return nil
+}
+
 // put hands a batch to the plugin. Only then, and once the dead letters are written, do the polled records count as handled.
 func (s *sink) put(polled []*kgo.Record, batch []connect.Record, skipped []rejection) error {
+	if len(polled) == 0 {
+		return nil
+	}
+
 	s.polled, s.rejected = polled, nil
 	defer func() { s.polled, s.rejected = nil, nil }()
 	if len(batch) > 0 {
@@ -344,7 +370,17 @@ func (s *sink) flush() error {
 }
 
 // commit returns only errors that the next commit would have too.
-func (s *sink) commit(cl *kgo.Client) (err error) {
+func (s *sink) commit(cl *kgo.Client) error {
+	err := s.tryCommit(cl)
+	if err != nil && connect.IsRetriable(KafkaError(err)) {
+		s.Logger.Debug("could not commit offsets", "error", err)
+		return nil
+	}
+	return err
+}
+
+// tryCommit commits the offsets that have changed.
+func (s *sink) tryCommit(cl *kgo.Client) (err error) {
 	changed := map[string]map[int32]kgo.EpochOffset{}
 	for p, offset := range s.stored {
 		if committed, ok := s.committed[p]; ok && committed == offset {
@@ -373,9 +409,6 @@ func (s *sink) commit(cl *kgo.Client) (err error) {
 	})
 	if err == nil {
 		maps.Copy(s.committed, s.stored)
-	} else if connect.IsRetriable(KafkaError(err)) {
-		s.Logger.Debug("could not commit offsets", "error", err)
-		return nil
 	}
 	return err
 }
