@@ -28,7 +28,7 @@ func openControlPlane(
 	ctx context.Context, e environment, net *network, addresses *membership.Addresses, dirs *logDirs, observers []feed.Observer,
 ) (*controlPlane, error) {
 	cfg, clusterID, dir := e.cfg, e.identity.ClusterID, dirs.metadata
-	log, err := dir.Open(quorum.LogID(), quorum.LogOptions(cfg.Int("metadata.log.segment.bytes")), nil)
+	log, err := quorum.OpenLog(dir, cfg.Int("metadata.log.segment.bytes"))
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func openControlPlane(
 	p.transport.Starvation = e.cluster.Starvation()
 	o := quorum.Options{
 		NodeID: self.ID, Directory: self.Directory, ClusterID: clusterID,
-		FS: e.host.Disk, Path: path.Join(dir.Path(), controller.ClusterMetadataTopic+"-0"), Log: quorum.OverCommitLog(log),
+		FS: e.host.Disk, Path: path.Join(dir.Path(), controller.ClusterMetadataTopic+"-0"), Log: log,
 		Voters: e.identity.InitialVoters, AutoJoin: cfg.AutoJoin && cfg.Controller, Partition: dirs.anyPartition,
 		Transport: p.transport, Call: net.peers.Call, Clash: net.discovery.CheckDuplicate,
 		Keys: cfg.Keys, Static: cfg.Static, Defaults: controller.DefaultsFrom(cfg.Value), FirstUsers: append(users, cfg.FirstUsers...),

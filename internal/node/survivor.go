@@ -42,13 +42,13 @@ func OpenSurvivor(cfg nodeconfig.Config, h Host) (*Survivor, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, err := d.Open(quorum.LogID(), quorum.LogOptions(0), nil)
+	l, err := quorum.OpenLog(d, 0)
 	if err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
 	m := d.Meta()
 	s, err := quorum.OpenSurvivor(quorum.Options{NodeID: m.NodeID, Directory: m.DirectoryID, ClusterID: m.ClusterID, Logger: log,
-		FS: h.Disk, Path: path.Join(d.Path(), controller.ClusterMetadataTopic+"-0"), Log: quorum.OverCommitLog(l), Keys: cfg.Keys, Static: cfg.Static})
+		FS: h.Disk, Path: path.Join(d.Path(), controller.ClusterMetadataTopic+"-0"), Log: l, Keys: cfg.Keys, Static: cfg.Static})
 	if err != nil {
 		return nil, errors.Join(err, d.Close())
 	}

@@ -22,26 +22,10 @@ type coldStart struct {
 
 // admit returns the messages that raft may see now that m has arrived.
 func (v *voter) admit(m *raftpb.Message, now time.Time) []*raftpb.Message {
-	if v.store.live {
+	if v.store.live || v.coldStart.over || m.GetType() != raftpb.MsgPreVoteResp || m.GetReject() {
 		return []*raftpb.Message{m}
 	}
-	switch m.GetType() {
-	case raftpb.MsgPreVote, raftpb.MsgVote:
-		if m.GetIndex() < v.store.raft.missing {
-			return nil // this voter's log is too short to show that the candidate lacks committed entries
-		}
-	case raftpb.MsgPreVoteResp:
-		if m.GetReject() {
-			break
-		}
-		if v.store.raft.last < v.store.raft.missing {
-			return nil
-		}
-		if !v.coldStart.over {
-			return v.coldStart.grant(m, len(v.membership.voters)-1, now, v.opt.ElectionTimeout)
-		}
-	}
-	return []*raftpb.Message{m}
+	return v.coldStart.grant(m, len(v.membership.voters)-1, now, v.opt.ElectionTimeout)
 }
 
 // grant holds a pre-vote back until all other voters have granted theirs, or the wait is over. It returns those to count now.

@@ -105,9 +105,9 @@ func crashBetweenWrites(t *testing.T, seed uint64) {
 				disk.Crash()
 			}
 			victim.fs = disk
-			if state, _ := readState(disk, metadataDir); victim.open() == nil {
-				if victim.q.voter.store.raft.missing > 0 {
-					t.Errorf("write %d: offset %d is committed, but the log ends at %d", i, state.GetCommit(), victim.q.voter.store.raft.last)
+			if victim.open() == nil {
+				if damage := victim.q.voter.damage; damage != nil {
+					t.Fatalf("write %d: %v", i, damage)
 				}
 				s := victim.q.voter.store.snaps.newest()
 				if term, _ := victim.q.voter.store.raft.Term(s.index); term != s.term {
@@ -173,9 +173,10 @@ func TestAVoterWithADamagedFirstSnapshotDoesNotTakeItselfForTheOnlyOne(t *testin
 		}
 		n.fs = whole
 		files{t, whole}.change(name, 70, 1, 2, 3, 4, 5)
-		if err := n.open(); err == nil || !strings.Contains(err.Error(), "empty log directories") {
-			t.Errorf("with more damage, it starts with %v", err)
-		}
+		c.start(3)
+		c.expectWaiting(n, "have not answered")
+		c.start(1, 2)
+		c.expectTopics(0)
 	})
 }
 
@@ -199,13 +200,13 @@ func TestAVoterStartsWithACommitIndexBeyondItsLog(t *testing.T) {
 		if err := writeState(a.fs, metadataDir, state); err != nil {
 			t.Fatal(err)
 		}
+
+		// The log has lost its end, so the leader may be the only other node with some committed entry.
 		c.kill(leader.id)
 		c.start(a.id)
-		c.same(a.id)
-		if got := a.feed.Image().NumTopics(); got != 3 {
-			t.Errorf("%d topics are left of 3", got)
-		}
-		c.stop(a.id, b.id)
+		c.expectWaiting(a, "have not answered")
+		c.start(leader.id)
+		c.expectTopics(3)
 	})
 }
 

@@ -21,12 +21,15 @@ const maxMend = 1 << 10
 
 // readLog reads everything behind the newest snapshot, because raft cannot go on when it meets damage later.
 // For a sole voter all of it is committed, so this is the replay. When one byte of an entry has changed, a
-// sole voter repairs it: a snapshot of what the log says takes the log's place. Other damage is an error,
+// sole voter repairs it: a snapshot of what the log says takes the log's place. Other damage is a refusal,
 // and nothing is changed.
 func (st *store) readLog() error {
 	if !st.membership.alone() {
-		_, err := st.walk(func([]*raftpb.Entry) error { return nil })
-		return err
+		start, _ := st.opt.Log.Bounds() // other nodes may need the entries before the snapshot
+		if scan := st.scanLog(start); scan.damage != nil {
+			return st.refuse(scan.damage)
+		}
+		return nil
 	}
 	mended, err := st.walk(func(entries []*raftpb.Entry) error {
 		for len(entries) > 0 && st.membership.alone() {
@@ -43,10 +46,6 @@ func (st *store) readLog() error {
 	})
 	if err != nil {
 		return err
-	}
-	if st.membership.alone() && st.raft.missing > 0 {
-		return st.refuse(fmt.Errorf("the metadata log ends at offset %d although offset %d was committed, so the end of the log is missing",
-			st.raft.last+1, st.raft.missing))
 	}
 	if !st.membership.alone() && (mended || len(st.opt.Log.Damage()) > 0) {
 		return st.refuse(errors.New("the metadata log is damaged"))
@@ -77,9 +76,14 @@ func (st *store) walk(visit func([]*raftpb.Entry) error) (mended bool, err error
 		b, err := st.opt.Log.Read(nil, at, end, 1<<20)
 		next := int64(0) // behind the damage
 		if d := (*commitlog.Damage)(nil); errors.As(err, &d) {
+			if !st.membership.alone() {
+				return false, st.refuse(damageAt(d, at))
+			}
 			if b, err = st.mend(d, at, term); err != nil {
 				return false, st.refuse(err)
 			}
+			st.log.Warn("one byte of the metadata log had changed on the disk; the checksum told what it was", "event", "metadata_log_mended",
+				"path", d.Path, "position", d.Position, "offset", at)
 			mended, next = true, d.To
 		}
 		if err != nil {
@@ -152,12 +156,17 @@ func mendBatch(b []byte) record.Batch {
 	return nil
 }
 
+// damageAt describes damage that a read at an offset has met.
+func damageAt(d *commitlog.Damage, offset int64) error {
+	return fmt.Errorf("%s is damaged at byte %d, where the record at offset %d is", d.Path, d.Position, offset)
+}
+
 // mend returns the entry at an offset as it was before one of its bytes changed. term is that of the entry before.
 func (st *store) mend(d *commitlog.Damage, offset int64, term uint64) ([]byte, error) {
-	reason := fmt.Errorf("%s is damaged at byte %d, where the record at offset %d is", d.Path, d.Position, offset)
+	reason := damageAt(d, offset)
 	_, end := st.opt.Log.Bounds()
 	last := d.To == end
-	if !st.membership.alone() || d.From != offset || d.To != offset+1 && !last || d.Bytes < record.HeaderSize || d.Bytes > maxMend {
+	if d.From != offset || d.To != offset+1 && !last || d.Bytes < record.HeaderSize || d.Bytes > maxMend {
 		return nil, reason
 	}
 	f, err := st.opt.FS.Open(d.Path)
@@ -179,8 +188,6 @@ func (st *store) mend(d *commitlog.Damage, offset int64, term uint64) ([]byte, e
 		}
 		if b.Mend() {
 			if _, err := decode(b); err == nil {
-				st.log.Warn("one byte of the metadata log had changed on the disk; the checksum told what it was", "event", "metadata_log_mended",
-					"path", d.Path, "position", d.Position, "offset", offset)
 				return b, nil
 			}
 		}

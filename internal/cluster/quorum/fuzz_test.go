@@ -76,14 +76,14 @@ func FuzzSnapshot(f *testing.F) {
 
 func FuzzState(f *testing.F) {
 	term, vote, commit := uint64(3), uint64(1<<63), uint64(9)
-	mutate.Add(f, 100, appendState(nil, &raftpb.HardState{Term: &term, Vote: &vote, Commit: &commit}))
+	mutate.Add(f, 100, newHardState(&raftpb.HardState{Term: &term, Vote: &vote, Commit: &commit}).append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		h, err := parseState(b)
 		if err != nil {
 			return
 		}
-		again, err := parseState(appendState(nil, h))
-		if err != nil || again.GetTerm() != h.GetTerm() || again.GetVote() != h.GetVote() || again.GetCommit() != h.GetCommit() {
+		again, err := parseState(h.append(nil))
+		if err != nil || again != h {
 			t.Fatalf("%v: %v and %v", err, h, again)
 		}
 	})

@@ -24,6 +24,8 @@ type leftovers struct {
 	clash     error // see Options.Clash
 	handOver  bool  // see HandOver
 	damage    []damage
+
+	inventories []chan<- *inventory // each has room for the answer
 }
 
 func newInbox() *inbox { return &inbox{wake: make(chan struct{}, 1)} }

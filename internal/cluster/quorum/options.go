@@ -126,7 +126,7 @@ type Transport interface {
 	Send(to Voter, message *raftpb.Message)
 }
 
-// Log is the partition log as the quorum uses it. OverCommitLog makes one from a commitlog.Log.
+// Log is the partition log as the quorum uses it. OpenLog returns one.
 type Log interface {
 	// Bounds returns the offset of the first record, and the one behind the last record.
 	Bounds() (start, end int64)
@@ -149,6 +149,8 @@ type Log interface {
 	SetHighWatermark(offset int64)
 	// Damage returns the places of the log that are known to be damaged. Read returns them as errors.
 	Damage() []*commitlog.Damage
+	// Discard deletes the log's directory, and begins an empty log. It also works if the log is offline because files are missing.
+	Discard() error
 }
 
 // Configure sets the options that have a key among ConfigKeys. get returns the value of a key.

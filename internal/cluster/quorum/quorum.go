@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -29,8 +30,8 @@ type Quorum struct {
 }
 
 // New opens the metadata log and its newest snapshot. In a directory that has neither it begins a new
-// cluster with Options.Voters. It starts nothing. The error says what is wrong with the directory when the
-// metadata is incomplete; nothing was changed then.
+// cluster with Options.Voters. It starts nothing. If the metadata is damaged, Run first restores it from the other nodes.
+// If there are none, the error says what is wrong with the directory; nothing was changed then.
 func New(o Options) (*Quorum, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
@@ -38,10 +39,12 @@ func New(o Options) (*Quorum, error) {
 	q := &Quorum{opt: &o, inbox: newInbox(), leader: new(leadership), activity: newActivity(), membership: newMembership(&o)}
 	metrics := newMetrics()
 	st := newStore(q.opt, q.membership, q.activity, metrics)
-	if err := st.open(); err != nil {
+	err := st.open()
+	damage, damaged := errors.AsType[*refusal](err)
+	if err != nil && !damaged {
 		return nil, err
 	}
-	q.server = &server{opt: q.opt, log: o.Logger, inbox: q.inbox, activity: q.activity, snaps: st.snaps}
+	q.server = &server{opt: q.opt, log: o.Logger, inbox: q.inbox, activity: q.activity, snaps: &snapshots{fs: o.FS, dir: o.Path}}
 	q.leader.changed = q.server.watchers.wake
 	q.observer = newObserver(q.opt, q.membership, st)
 	q.voter = &voter{
@@ -49,6 +52,14 @@ func New(o Options) (*Quorum, error) {
 		membership: q.membership, store: st, server: q.server, observer: q.observer,
 	}
 	if err := q.voter.init(); err != nil {
+		return nil, err
+	}
+	if damaged {
+		err = q.voter.suspend(damage)
+	} else {
+		err = q.voter.start()
+	}
+	if err != nil {
 		return nil, err
 	}
 	if err := metrics.register(q, o.Registerer); err != nil { // last: from here on it may be asked
@@ -125,6 +136,9 @@ func (q *Quorum) Voters() []Voter { return q.membership.current.Load().voters }
 // AwaitsVote reports whether this node has replaced the disk of a voter and does not fully vote in its place yet. Until then,
 // the quorum counts it as a voter that is down.
 func (q *Quorum) AwaitsVote() bool { return q.membership.awaitsVote() }
+
+// Restoring returns what this node waits for to restore its damaged metadata, or nil.
+func (q *Quorum) Restoring() *string { return q.voter.restoring.Load() }
 
 // Ask asks the controller, which this node must be. While nobody leads it waits. It returns the response once
 // everything that the response is based on is committed, with the offset of the last such record; the

@@ -85,13 +85,13 @@ func (n *node) open() error {
 	if err != nil {
 		return err
 	}
-	l, err := d.Open(LogID(), LogOptions(0), nil)
+	l, err := OpenLog(d, 0)
 	if err != nil {
 		return errors.Join(err, d.Close())
 	}
 	n.feed = feed.New("cluster", n.observers...)
 	o := Options{Feed: n.feed, NodeID: n.id, Directory: n.directory, ClusterID: "cluster", Voters: n.voters, FS: n.fs, Path: path.Join(n.dir, "__cluster_metadata-0"),
-		Log: OverCommitLog(l), Keys: keys(n.t)}
+		Log: l, Keys: keys(n.t)}
 	if n.wrap != nil {
 		o.Log = n.wrap(o.Log)
 	}
@@ -740,11 +740,10 @@ func TestThreeVotersKeepWhatWasAnswered(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l, err := d.Open(LogID(), LogOptions(0), nil)
+		log, err := OpenLog(d, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		log := OverCommitLog(l)
 		start, end := log.Bounds()
 		for at := start; at < min(end, int64(n.q.voter.store.commit)+1); at++ {
 			b, err := log.Read(nil, at, at+1, 1)

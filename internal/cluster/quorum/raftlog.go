@@ -37,7 +37,6 @@ type raftLog struct {
 	voters  *raftpb.ConfState
 	changed uint64 // where the voters changed last
 
-	missing   uint64 // the commit index in quorum-state, if the log did not reach it at the start
 	delivered uint64 // the last index that was applied, and that a new snapshot would cover
 	damaged   uint64 // the last applied entry that could not be read back; 0 for none
 	failed    error  // why an entry that is not applied yet could not be read
@@ -47,8 +46,7 @@ type raftLog struct {
 	empty    []byte
 }
 
-// openLog fits the log to the snapshots: it continues behind the newest, or holds its last record. A node that
-// does not vote gets again what it has lost.
+// openLog fits the log to the snapshots: it continues behind the newest, or holds its last record.
 func openLog(o *Options, snaps *snapshots, hard *raftpb.HardState, voters *raftpb.ConfState, votes bool) (*raftLog, error) {
 	log := o.Log
 	l := &raftLog{log: log, snaps: snaps, cluster: o.ClusterID, logger: o.Logger, hard: hard, voters: voters}
@@ -68,13 +66,13 @@ func openLog(o *Options, snaps *snapshots, hard *raftpb.HardState, voters *raftp
 		start, end = behind, behind
 	}
 	if hard.GetCommit() >= uint64(end) {
-		// Release 0.3 stored the commit index before the entries. The end of the log may be one that they were to replace.
-		l.missing, hard.Commit = hard.GetCommit(), new(newest.index)
+		return nil, fmt.Errorf("the metadata log ends at offset %d although offset %d was committed, so the end of the log is missing",
+			end, hard.GetCommit())
 	}
 	// The process ended after it had stored a leader's snapshot, and before it had dropped the log that conflicts with it.
 	stale := len(voters.GetVoters()) > 1 && hard.GetCommit() == newest.index && start < behind &&
 		uint64(log.EpochAt(behind-1)) != newest.term
-	if stale || start > behind && !votes {
+	if stale {
 		if err := log.ResetTo(behind); err != nil {
 			return nil, err
 		}
@@ -105,6 +103,12 @@ func (l *raftLog) FirstIndex() (uint64, error) { return l.first, nil }
 
 // LastIndex implements raft.Storage.
 func (l *raftLog) LastIndex() (uint64, error) { return l.last, nil }
+
+// end returns the last entry.
+func (l *raftLog) end() entryID {
+	term, _ := l.Term(l.last) // the index is in the log
+	return entryID{l.last, term}
+}
 
 // Term implements raft.Storage.
 func (l *raftLog) Term(i uint64) (uint64, error) {

@@ -16,11 +16,15 @@ import (
 // firstOffset is the offset of the first record behind the snapshot that a cluster begins with.
 const firstOffset = 2
 
-// open reads the directory, and leaves the store at the newest snapshot or, for a sole voter, at the end of the log.
+// open reads the directory, and leaves the store at the newest snapshot or, for a sole voter, at the end of the log. The
+// error is a *refusal if files are damaged or missing.
 func (st *store) open() error {
 	o := st.opt
 	if err := o.FS.MkdirAll(o.Path); err != nil {
 		return fmt.Errorf("quorum: %w", err)
+	}
+	if err := st.finishRestore(); err != nil {
+		return err
 	}
 	var err error
 	if st.snaps, err = openSnapshots(o.FS, o.Path); err != nil {
@@ -35,30 +39,67 @@ func (st *store) open() error {
 	me, votes := st.membership.voters[st.membership.self]
 	only := len(m.voters) == 1 && m.voters[0].ID == o.NodeID // and so nobody else has the metadata
 	if votes && me.ID != o.NodeID || !votes && (o.Call == nil || only) {
-		return st.refuse(fmt.Errorf("its voters (node id and directory id) are %v, and this is %d@%s: meta.properties was replaced", votersString(m.voters), o.NodeID, o.Directory))
+		reason := fmt.Errorf("its voters (node id and directory id) are %v, and this is %d@%s: meta.properties was replaced",
+			votersString(m.voters), o.NodeID, o.Directory)
+		return errors.New(st.refuse(reason).Error()) // no refusal, because the metadata of other nodes would not help
 	}
 	if !st.membership.alone() && o.Transport == nil {
 		return errors.New("quorum: there are several voters, and Options has no Transport")
 	}
-	hard, err := st.hardState(state, damage)
-	if err != nil {
+
+	// openLog may empty the log, so damage has to be noticed first.
+	hard, damage := st.hardState(state, damage)
+	if err := st.checkFiles(damage); err != nil {
 		return err
 	}
 	if st.raft, err = openLog(o, st.snaps, hard, m.confState(), votes); err != nil {
 		return st.refuse(err)
 	}
+
 	newest := st.snaps.newest()
-	st.term, st.applied, st.appliedTerm, st.commit, st.image = hard.GetTerm(), newest.index, newest.term, hard.GetCommit(), image
-	return st.readLog()
+	st.term, st.commit = hard.GetTerm(), hard.GetCommit()
+	st.applied, st.appliedTerm, st.image, st.held = newest.index, newest.term, image, nil
+	if err := st.readLog(); err != nil {
+		return err
+	}
+
+	// Only the replay has shown whether others have joined a sole voter since its snapshot.
+	if err := st.checkFiles(damage); err != nil {
+		return err
+	}
+	end, stored := readEnd(o.FS, o.Path)
+	st.endStored = stored
+	if stored && st.raft.last <= end.Index && st.raft.end() != end {
+		return st.refuse(fmt.Errorf("the metadata log has lost its end: it had offset %d of epoch %d at the last stop", end.Index, end.Term))
+	}
+	if damage != nil {
+		st.log.Warn("quorum-state was lost or damaged, and was made anew from the metadata log",
+			"event", "quorum_state_rebuilt", "path", path.Join(o.Path, stateFile), "err", damage)
+	}
+	return nil
+}
+
+// checkFiles refuses the known damage of a node that is not the sole voter. That includes observers, which may have got a vote
+// in the entries that they have lost. stateDamage is what is wrong with quorum-state, or nil.
+func (st *store) checkFiles(stateDamage error) error {
+	if st.membership.alone() {
+		return nil
+	}
+	if stateDamage != nil {
+		return st.refuse(fmt.Errorf("%w, so this node no longer knows whom it voted for", stateDamage))
+	}
+	if known := st.opt.Log.Damage(); len(known) > 0 {
+		return st.refuse(damageAt(known[0], known[0].From))
+	}
+	return nil
 }
 
 // load returns the image of the newest snapshot that can be read, and the voters. A damaged snapshot loses
 // nothing: the log has everything behind the older of the two that are kept, and everything from the first
-// record on until there are two. used says that this voter has run before. An observer can get
-// everything again, and begins with nothing when there is no good snapshot.
+// record on until there are two. used says that this voter has run before. A new observer begins with nothing.
 func (st *store) load(used bool) (*metadata.Image, members, error) {
 	start, end := st.opt.Log.Bounds()
-	if !st.opt.observe && end <= firstOffset && (len(st.snaps.list) == 0 || st.snaps.newest().index < firstOffset) {
+	if end <= firstOffset && (len(st.snaps.list) == 0 || st.snaps.newest().index < firstOffset) {
 		if p := st.opt.Partition(); p != "" {
 			return nil, members{}, st.refuse(fmt.Errorf("it has no records, although this node has %s", p))
 		}
@@ -82,10 +123,10 @@ func (st *store) load(used bool) (*metadata.Image, members, error) {
 	if damage == nil {
 		damage = fmt.Errorf("the snapshots (*%s) are missing", checkpointSuffix)
 	}
-	if st.opt.observe {
-		return metadata.New(st.opt.ClusterID), members{}, st.setAside(all, damage)
+	if st.opt.observe && !used && len(all) == 0 && end <= firstOffset {
+		return metadata.New(st.opt.ClusterID), members{}, nil
 	}
-	if used && len(st.opt.Voters) > 1 || end > firstOffset && start != firstOffset {
+	if st.opt.observe || used && len(st.opt.Voters) > 1 || end > firstOffset && start != firstOffset {
 		return nil, members{}, st.refuse(damage)
 	}
 	if (used || end > firstOffset) && len(st.opt.Servers) > 0 {
@@ -119,15 +160,37 @@ func (st *store) bootstrap() error {
 	return st.snaps.add(first)
 }
 
-// refuse returns the error of a voter that cannot go on with what its directory holds.
-func (st *store) refuse(reason error) error {
+// refusal is the error of a node that cannot go on with what its directory holds, unless other nodes restore it.
+type refusal struct {
+	path     string
+	reason   error
+	remedy   string
+	outdated bool // the files that look intact may be older than what the node has promised
+}
+
+func (r *refusal) Error() string {
+	return fmt.Sprintf("quorum: the cluster's metadata in %s cannot be used: %v. Nothing was changed; %s", r.path, r.reason, r.remedy)
+}
+
+func (r *refusal) Unwrap() error { return r.reason }
+
+// refuse returns a refusal with the remedy for the case that no other node helps.
+func (st *store) refuse(reason error) *refusal {
 	remedy := "restore what is missing or damaged from a backup that is no older than your newest topic"
 	if len(st.membership.voters) > 1 || len(st.opt.Voters) > 1 {
-		remedy = "start this node with empty log directories, and it copies everything from the others, except partitions whose only replica is here"
-	} else if len(st.membership.voters) == 0 && len(st.opt.Servers) > 0 {
-		remedy = "if other controllers have the metadata, start this node with empty log directories; otherwise, " + remedy
+		remedy = "remove that directory and start this node while the other controllers run; it gets the metadata from them, " +
+			"and keeps its partitions"
+	} else if len(st.membership.voters) == 0 {
+		remedy = "if other controllers have the metadata, name them in controller.quorum.bootstrap.servers; otherwise, " + remedy
 	}
-	return fmt.Errorf("quorum: the cluster's metadata in %s cannot be used: %w. Nothing was changed; %s", st.opt.Path, reason, remedy)
+	return &refusal{path: st.opt.Path, reason: reason, remedy: remedy}
+}
+
+// refuseOutdated is refuse for a node that cannot trust its intact files either.
+func (st *store) refuseOutdated(reason error) *refusal {
+	r := st.refuse(reason)
+	r.outdated = true
+	return r
 }
 
 // setAside renames damaged snapshots that are not needed.
@@ -142,29 +205,22 @@ func (st *store) setAside(damaged []snapshot, reason error) error {
 	return nil
 }
 
-// hardState returns raft's term, vote and commit. read is what quorum-state says, nil when it is missing or
-// damaged. A sole voter does without: nobody else counts votes, and the log has the terms. One of several
+// hardState returns raft's term, vote and commit, and what is wrong with quorum-state. read is what the file says, nil when it is
+// missing or damaged. A sole voter does without: nobody else counts votes, and the log has the terms. One of several
 // would not know whom it voted for, and could elect a second leader in the same term.
 func (st *store) hardState(read *raftpb.HardState, damage error) (*raftpb.HardState, error) {
 	newest := st.snaps.newest()
 	_, end := st.opt.Log.Bounds()
-	_, votes := st.membership.voters[st.membership.self]
 	term, name := newest.term, path.Join(st.opt.Path, stateFile)
 	if last := end - 1; last > int64(newest.index) {
 		term = uint64(max(0, st.opt.Log.EpochAt(last))) // -1 if the records were lost
-		if read == nil && damage == nil {
-			damage = fmt.Errorf("%s is missing", name)
-		}
+	}
+	if read == nil && damage == nil && (end > firstOffset || newest.index >= firstOffset) {
+		damage = fmt.Errorf("%s is missing", name)
 	}
 	if read != nil && read.GetTerm() < term {
 		damage = fmt.Errorf("%s is of epoch %d and the metadata log of epoch %d: an old file was put in its place", name, read.GetTerm(), term)
 		read = nil
-	}
-	switch {
-	case damage != nil && votes && !st.membership.alone():
-		return nil, st.refuse(fmt.Errorf("%w, so this voter no longer knows whom it voted for", damage))
-	case damage != nil:
-		st.log.Warn("quorum-state was lost or damaged, and was made anew from the metadata log", "event", "quorum_state_rebuilt", "path", name, "err", damage)
 	}
 	if read == nil {
 		read = &raftpb.HardState{Term: &term}
@@ -172,5 +228,5 @@ func (st *store) hardState(read *raftpb.HardState, damage error) (*raftpb.HardSt
 	if read.GetCommit() < newest.index {
 		read.Commit = &newest.index
 	}
-	return read, nil
+	return read, damage
 }

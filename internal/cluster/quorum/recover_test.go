@@ -174,7 +174,7 @@ func TestOneOfSeveralVotersDoesNotGuessItsVote(t *testing.T) {
 		n.stop()
 		t.Fatal("it started")
 	}
-	for _, word := range []string{state, "no longer knows whom it voted for", "with empty log directories"} {
+	for _, word := range []string{state, "no longer knows whom it voted for", "remove that directory"} {
 		if !strings.Contains(err.Error(), word) {
 			t.Errorf("the error does not say %q: %v", word, err)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -24,9 +25,10 @@ type server struct {
 	log      *slog.Logger
 	inbox    *inbox // for reports of damage
 	activity *activity
-	snaps    *snapshots // only to read files; the list belongs to the loop
+	snaps    *snapshots // only to read files; it has no list
 
-	served    atomic.Pointer[served] // written by the loop; never nil once New has returned
+	served    atomic.Pointer[served]    // written by the loop; never nil once New has returned
+	damaged   atomic.Pointer[inventory] // set while this node restores its metadata
 	watchers  watchers
 	observers observers
 	lastRead  sharedRead
@@ -205,6 +207,9 @@ func (srv *server) fetchSnapshot(r *wire.FetchSnapshotRequest) *wire.FetchSnapsh
 	if r.ClusterId != nil && *r.ClusterId != srv.opt.ClusterID {
 		a.ErrorCode = int16(code.InconsistentClusterId)
 		return a
+	}
+	if query, ok := r.Tags.Field(tagged.Restore); ok {
+		return srv.serveRestore(query)
 	}
 	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
 		a.ErrorCode = int16(code.InvalidRequest)

@@ -28,13 +28,19 @@ type hardState struct {
 	Term    uint64 `json:"term"`
 	Vote    uint64 `json:"vote"`   // raft id, 0 is none
 	Commit  uint64 `json:"commit"` // at least this offset is committed
+	// End is the last entry of the log after a clean stop. It is removed before the log changes.
+	End entryID `json:"end,omitzero"`
 }
 
 // stateVersion is the version of quorum-state that this version of Klamm reads and writes.
 const stateVersion = 1
 
-func appendState(b []byte, h *raftpb.HardState) []byte {
-	line, err := json.Marshal(hardState{stateVersion, h.GetTerm(), h.GetVote(), h.GetCommit()})
+func newHardState(h *raftpb.HardState) hardState {
+	return hardState{Version: stateVersion, Term: h.GetTerm(), Vote: h.GetVote(), Commit: h.GetCommit()}
+}
+
+func (s hardState) append(b []byte) []byte {
+	line, err := json.Marshal(s)
 	if err != nil {
 		panic(fmt.Sprintf("quorum: numbers do not encode: %v", err))
 	}
@@ -42,23 +48,23 @@ func appendState(b []byte, h *raftpb.HardState) []byte {
 	return fmt.Appendf(b, "%08x\n", crc32.Checksum(line, crc32.MakeTable(crc32.Castagnoli)))
 }
 
-func parseState(b []byte) (*raftpb.HardState, error) {
+func parseState(b []byte) (hardState, error) {
 	line, rest, ok := bytes.Cut(b, []byte{'\n'})
 	want := fmt.Sprintf("%08x\n", crc32.Checksum(line, crc32.MakeTable(crc32.Castagnoli)))
 	if !ok || string(rest) != want {
-		return nil, errors.New("its checksum does not match")
+		return hardState{}, errors.New("its checksum does not match")
 	}
 	var s hardState
 	if err := json.Unmarshal(line, &s); err != nil {
-		return nil, err
+		return hardState{}, err
 	}
 	if s.Version != stateVersion {
-		return nil, fmt.Errorf("it has version %d, and this version of Klamm reads %d", s.Version, stateVersion)
+		return hardState{}, fmt.Errorf("it has version %d, and this version of Klamm reads %d", s.Version, stateVersion)
 	}
 	if s.Term > math.MaxInt32 {
-		return nil, fmt.Errorf("its epoch %d is too large", s.Term)
+		return hardState{}, fmt.Errorf("its epoch %d is too large", s.Term)
 	}
-	return &raftpb.HardState{Term: &s.Term, Vote: &s.Vote, Commit: &s.Commit}, nil
+	return s, nil
 }
 
 // readState reads quorum-state. It returns nil when the file is missing, and an error when it is damaged.
@@ -71,16 +77,26 @@ func readState(fsys disk.FS, dir string) (*raftpb.HardState, error) {
 	if err != nil {
 		return nil, err
 	}
-	h, err := parseState(b)
+	s, err := parseState(b)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	return h, nil
+	return &raftpb.HardState{Term: &s.Term, Vote: &s.Vote, Commit: &s.Commit}, nil
+}
+
+// readEnd returns the last entry of the log according to quorum-state; ok is false if that does not say.
+func readEnd(fsys disk.FS, dir string) (end entryID, ok bool) {
+	b, err := readFile(fsys, path.Join(dir, stateFile), maxStateBytes)
+	if err != nil {
+		return entryID{}, false
+	}
+	s, err := parseState(b)
+	return s.End, err == nil && s.End.Index > 0
 }
 
 // writeState replaces quorum-state durably.
 func writeState(fsys disk.FS, dir string, h *raftpb.HardState) error {
-	return replaceFile(fsys, dir, stateFile, appendState(nil, h))
+	return replaceFile(fsys, dir, stateFile, newHardState(h).append(nil))
 }
 
 // replaceFile replaces a file atomically and durably.

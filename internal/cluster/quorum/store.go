@@ -31,6 +31,7 @@ type store struct {
 	term       uint64 // raft's current term
 	commit     uint64 // last index known to be committed
 	keepCommit bool   // quorum-state has to say how much is committed
+	endStored  bool   // quorum-state says where the log ends
 
 	applied     uint64            // last index applied; at most commit, once the store is open
 	appliedTerm uint64            // its term
@@ -53,17 +54,32 @@ func (st *store) saveVote(h *raftpb.HardState) (saved bool, err error) {
 		if err := st.raft.sync(); err != nil {
 			return false, err
 		}
-		if err := writeState(st.opt.FS, st.opt.Path, h); err != nil {
+		if err := st.saveState(h); err != nil {
 			return false, err
 		}
-		st.raft.hard = h
 	}
 	st.term = h.GetTerm()
 	return saved, nil
 }
 
+// saveState replaces quorum-state.
+func (st *store) saveState(h *raftpb.HardState) error {
+	if err := writeState(st.opt.FS, st.opt.Path, h); err != nil {
+		return err
+	}
+	st.raft.hard, st.endStored = h, false
+	return nil
+}
+
 // saveEntries makes raft's new snapshot and entries durable. Call it after saveVote.
 func (st *store) saveEntries(rd raft.Ready) error {
+	// A leader writes entries before it gets here, but it has saved its vote since the start.
+	if st.endStored && (len(rd.Entries) > 0 || !raft.IsEmptySnap(rd.Snapshot)) {
+		if err := st.saveState(st.raft.hard); err != nil {
+			return err
+		}
+	}
+
 	if !raft.IsEmptySnap(rd.Snapshot) {
 		if err := st.install(rd.Snapshot); err != nil {
 			return err
@@ -91,12 +107,7 @@ func (st *store) saveCommit() error {
 	if err := st.raft.sync(); err != nil {
 		return err
 	}
-	h := &raftpb.HardState{Term: st.raft.hard.Term, Vote: st.raft.hard.Vote, Commit: new(st.applied)}
-	if err := writeState(st.opt.FS, st.opt.Path, h); err != nil {
-		return err
-	}
-	st.raft.hard = h
-	return nil
+	return st.saveState(&raftpb.HardState{Term: st.raft.hard.Term, Vote: st.raft.hard.Vote, Commit: new(st.applied)})
 }
 
 // maybeSnapshot begins a snapshot when enough is new.
@@ -181,7 +192,7 @@ func (st *store) replace(s snapshot, data []byte) (replaced bool, err error) {
 	if hard.GetTerm() == st.raft.hard.GetTerm() {
 		hard.Vote = st.raft.hard.Vote
 	}
-	if err := writeState(st.opt.FS, st.opt.Path, hard); err != nil {
+	if err := st.saveState(hard); err != nil {
 		return false, err
 	}
 	if s.index <= st.applied {
@@ -216,8 +227,20 @@ func (st *store) finish() error {
 			return err
 		}
 	}
-	if st.raft.hard.GetCommit() < st.applied && !st.membership.alone() {
-		st.keepCommit = true // so that the next start has it without asking
+	if err := errors.Join(st.raft.sync(), st.saveCommit()); err != nil {
+		return err
 	}
-	return errors.Join(st.raft.sync(), st.saveCommit())
+	if st.membership.alone() || st.applied == 0 || st.endStored && st.raft.hard.GetCommit() >= st.applied {
+		return nil
+	}
+
+	// The next start has the commit index without asking, and knows what it has lost if the end of the log is damaged.
+	state := newHardState(st.raft.hard)
+	state.Commit = max(state.Commit, st.applied)
+	state.End = st.raft.end()
+	err := replaceFile(st.opt.FS, st.opt.Path, stateFile, state.append(nil))
+	if errors.Is(err, disk.ErrFull) {
+		return nil // as after a crash
+	}
+	return err
 }

@@ -34,8 +34,8 @@ type Survivor struct {
 // have had further elections.
 const recoveryEpochs = 1000
 
-// OpenSurvivor reads the metadata log of a node that does not run, and changes nothing. Of o it needs NodeID, Directory,
-// ClusterID, FS, Path, Log, Keys and Static.
+// OpenSurvivor reads the metadata log of a node that does not run, and changes nothing, except that it finishes an
+// interrupted restore. Of o it needs NodeID, Directory, ClusterID, FS, Path, Log, Keys and Static.
 func OpenSurvivor(o Options) (*Survivor, error) {
 	s := &Survivor{}
 	if o.Logger == nil {
@@ -44,7 +44,10 @@ func OpenSurvivor(o Options) (*Survivor, error) {
 	o.Partition = func() string { return "" }
 	o.Voters = make([]Voter, 2) // there were several, so nothing can be made anew
 	st := newStore(&o, newMembership(&o), newActivity(), newMetrics())
-	var err error
+	err := st.finishRestore()
+	if err != nil {
+		return nil, err
+	}
 	if st.snaps, err = openSnapshots(o.FS, o.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}

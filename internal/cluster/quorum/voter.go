@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -36,6 +37,9 @@ type voter struct {
 	store      *store
 	observer   *observer
 
+	damage    *refusal               // why the store is not open; nil if it is
+	restoring atomic.Pointer[string] // shared; see Quorum.Restoring
+
 	rn       *raft.RawNode // replaced when the observer fetches a snapshot
 	clock    clock
 	lastTick time.Time // when the periodic work was last done
@@ -60,16 +64,12 @@ type voter struct {
 	release *time.Timer // wakes the loop when the pacer is due
 }
 
-// init starts raft on the open store, and publishes the first state.
+// init makes the parts that do not depend on the store's content.
 func (v *voter) init() error {
-	if err := v.join(); err != nil {
-		return err
-	}
 	v.sending = map[uint64]time.Time{}
 	v.changes = changes{
 		opt: v.opt, membership: v.membership, store: v.store, leader: v.leader, observers: &v.server.observers, propose: v.writeMembers,
 	}
-	v.store.onVoters = v.votersChanged
 	seed := v.opt.Seed
 	if seed == 0 {
 		var b [8]byte
@@ -87,6 +87,16 @@ func (v *voter) init() error {
 		Keys: v.opt.Keys, Static: v.opt.Static, Defaults: v.opt.Defaults, FirstUsers: v.opt.FirstUsers,
 		FirstACLs: v.opt.FirstACLs,
 	}}
+	return nil
+}
+
+// start starts raft on the open store, and publishes the first state.
+func (v *voter) start() error {
+	if err := v.join(); err != nil {
+		return err
+	}
+	v.damage = nil
+	v.store.onVoters = v.votersChanged
 	v.setStatus()
 	v.publish()
 	return nil
@@ -107,12 +117,37 @@ func (v *voter) join() (err error) {
 
 // run runs the loop, answers everybody who still waits, and syncs the store after a clean stop. Snapshots are written in work.
 func (v *voter) run(ctx context.Context, work *sync.WaitGroup) error {
-	err := v.loop(ctx, work)
+	err := v.restoreAndLoop(ctx, work)
 	v.stop()
-	if err != nil {
+	if err != nil || v.damage != nil {
 		return err
 	}
 	return v.store.finish()
+}
+
+// restoreAndLoop runs the loop whenever the store is intact, and restores it whenever it is not.
+func (v *voter) restoreAndLoop(ctx context.Context, work *sync.WaitGroup) error {
+	for {
+		if v.damage != nil {
+			if err := v.restore(ctx, v.damage); err != nil {
+				if errors.Is(err, ctx.Err()) {
+					return nil
+				}
+				return err
+			}
+		}
+
+		// A log that was cut between two entries looks intact, until the leader says what this node had confirmed. That is
+		// the leader's first message. Once the feed has had an image, the store cannot return to an older one.
+		err := v.loop(ctx, work)
+		damage, damaged := errors.AsType[*refusal](err)
+		if !damaged || v.store.live {
+			return err
+		}
+		if err := v.suspend(damage); err != nil {
+			return err
+		}
+	}
 }
 
 // loop drives raft until ctx ends or the storage fails.
@@ -171,9 +206,17 @@ func (v *voter) loop(ctx context.Context, work *sync.WaitGroup) (err error) {
 		if left = v.inbox.take(); left.clash != nil {
 			return left.clash
 		}
+		for _, done := range left.inventories { // before anything changes, so all that raft has promised is in the store
+			inv := v.store.inventory()
+			inv.Leading = v.leading
+			done <- inv
+		}
 		// Messages come first: after a slow write, a heartbeat may have been waiting longer than the tick.
 		for _, m := range left.messages {
 			if err := v.step(m, now); err != nil {
+				if left.fetched != nil {
+					close(left.fetched.done) // the fetcher is needed again after a restore
+				}
 				return err
 			}
 		}

@@ -55,7 +55,9 @@ func (r *readiness) condition() (ready bool, wrong []string) {
 		wrong = append(wrong, "the node is stopping")
 	case Starting:
 		wrong = append(wrong, "the node is starting")
-		if _, _, ok := c.Quorum.Leader(); !ok {
+		if text := c.Quorum.Restoring(); text != nil {
+			wrong = append(wrong, *text)
+		} else if _, _, ok := c.Quorum.Leader(); !ok {
 			wrong = append(wrong, noController)
 		} else if text := c.Registering(); text != nil {
 			wrong = append(wrong, *text)

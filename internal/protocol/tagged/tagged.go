@@ -40,6 +40,7 @@ const (
 	ErrorMessage   = 0x6b70 // the message of the controller's error
 	Starved        = 0x6b7b // for how many more milliseconds a node counts as starved
 	SnapshotPart   = 0x6b7c // a part of a message with a snapshot; the response confirms it
+	Restore        = 0x6b72 // what a node with damaged metadata asks another one, and the answer
 	CompactedTo    = 0x6b63 // how far the leader of a mirror topic has compacted its log
 	MirrorFloor    = 0x6b66 // the offset below which no failover truncates the partition of a standby
 	Compared       = 0x6b64 // the leader has found the follower's log to be a prefix of its own
@@ -139,6 +140,8 @@ var fields = []Field{
 	{"MeetResponse", Starved, "uint32", 4},
 	{"RaftRequest", SnapshotPart, "uint64 transfer, position and total, then bytes", MaxSnapshotPartBytes},
 	{"RaftResponse", SnapshotPart, "empty", 0},
+	{"FetchSnapshotRequest", Restore, "JSON of quorum's restoreQuery", MaxNoteBytes},
+	{"FetchSnapshotResponse", Restore, "JSON of quorum's inventory, batches, or a part of a snapshot", Unlimited},
 	{"BackupStepRequest", Cut, "empty", 0},
 	{"ListOffsetsRequest", Lag, "LagQuery", Unlimited},
 	{"ListOffsetsResponse", Lag, "LagAnswer", Unlimited},

@@ -439,6 +439,9 @@ func (m *Mem) Open(p string) (File, error) {
 	if m.off {
 		return nil, ErrPowerOff
 	}
+	if p == "" { // as in an operating system, that is not the current directory
+		return nil, &fs.PathError{Op: "open", Path: p, Err: fs.ErrNotExist}
+	}
 	n, err := m.find(p)
 	if err != nil {
 		return nil, err
