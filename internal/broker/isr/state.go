@@ -5,7 +5,8 @@
 //
 // It follows KIP-101, KIP-497, KIP-903 and KIP-966. The high watermark waits for
 // every member of the maximal ISR, which is the current and the proposed one
-// together, and stands still while fewer than min.insync.replicas are in sync.
+// together. While fewer than min.insync.replicas are in sync, no record of the
+// leader's own epoch is committed; see Reach.
 package isr
 
 import (
@@ -19,6 +20,7 @@ import (
 // Partition is the controller's latest decision about a partition.
 type Partition struct {
 	Replicas, ISR               []int32
+	ELR                         []int32 // outside the ISR, but with all committed records (KIP-966)
 	Adding                      []int32 // the replicas that a reassignment is adding
 	Leader                      int32
 	LeaderEpoch, PartitionEpoch int32
@@ -82,6 +84,7 @@ type State struct {
 	followers  []follower
 	pending    *Change // proposed, without an answer yet; may be nil
 	epochStart int64   // log end at the start of this leader epoch
+	shown      int64   // no earlier leader's high watermark was beyond it; at most epochStart
 	watermark  int64
 	asked      time.Time // when a change was last proposed
 	pause      time.Time // no change is proposed before, because the last one was refused
@@ -128,10 +131,19 @@ func (s *State) Handover() bool { return s.part.Handover }
 // Watermark returns the high watermark. Every in-sync replica has the log up to there.
 func (s *State) Watermark() int64 { return s.watermark }
 
-// EpochStart returns where this broker's log ended when it became the leader of the current
-// epoch. Until the high watermark has reached it, the last leader may have shown a later one
-// to consumers (KIP-207).
-func (s *State) EpochStart() int64 { return s.epochStart }
+// CaughtUp reports whether the leader's high watermark has reached those of all earlier leaders. Until then, one of them may
+// have shown a later one to consumers (KIP-207). They were at most where this log ended at the election; see also Complete.
+func (s *State) CaughtUp() bool { return s.watermark >= s.shown }
+
+// Complete notes that a follower had all committed records at its last fetch, so no earlier high watermark was beyond its end.
+// The caller has to know that the follower is in the ISR or the ELR in the broker epoch of that fetch. This state does not:
+// the follower may have restarted and lost records since the latest decision that it has.
+func (s *State) Complete(id int32, brokerEpoch int64) {
+	// A log that ends before the high watermark is an old copy, and proves nothing.
+	if f := s.follower(id); f != nil && f.brokerEpoch == brokerEpoch && f.end >= s.watermark {
+		s.shown = min(s.shown, f.end)
+	}
+}
 
 // ISR returns the in-sync replicas by the controller's latest decision. The caller
 // must not change the slice.
@@ -175,7 +187,7 @@ func (s *State) Become(p Partition, end int64, now time.Time) (newLeadership boo
 		return false
 	}
 	if epochMoved {
-		s.epochStart = end
+		s.epochStart, s.shown = end, end
 		s.followers = nil
 	}
 	old := s.followers
@@ -267,12 +279,21 @@ func (s *State) Replicated(end int64) bool {
 }
 
 // Reach returns how far Advance would move the high watermark.
+//
+// With too few in-sync replicas, the ELR counts too, but only for the records of earlier epochs. The last leader may have
+// committed those without telling anybody, and a replica with a full disk can confirm them although it cannot join the ISR.
+// They are as safe as any: enough replicas have them, among them all that can be elected.
 func (s *State) Reach(own int64) int64 {
-	if !s.Leading() || s.UnderMinISR() {
+	under := s.UnderMinISR()
+	if !s.Leading() || under && len(s.part.ISR)+len(s.part.ELR) < s.EffectiveMinISR() {
 		return s.watermark
 	}
+	if under {
+		own = min(own, s.epochStart)
+	}
+
 	for i := range s.followers {
-		if f := &s.followers[i]; s.counts(f) || f.held {
+		if f := &s.followers[i]; s.counts(f) || f.held || under && slices.Contains(s.part.ELR, f.id) {
 			own = min(own, f.end)
 		}
 	}

@@ -28,7 +28,7 @@ func (p *Partition) Freeze() (*Cut, error) {
 	switch {
 	case !p.life.State().Accepts():
 		return nil, code.Errorf(code.NotLeaderOrFollower, "its leader is changing")
-	case p.state.Watermark() < p.state.EpochStart(): // the last leader may have acknowledged more
+	case !p.state.CaughtUp(): // the last leader may have acknowledged more
 		return nil, errBehindEpoch
 	}
 	if err := p.Log().Failed(); err != nil {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -79,14 +80,19 @@ func (p *Partition) receive(at position, d *wire.FetchResponsePartitionData) (ch
 		p.mu.Unlock()
 		return false, errMoved
 	}
-	if err = p.Log().AppendCopied(batches, compacted); err != nil {
+
+	// A full disk refuses the records. The high watermark and the start count all the same, because deleting records is what
+	// makes room, and neither a trim nor retention goes beyond the high watermark.
+	refused := p.Log().AppendCopied(batches, compacted)
+	if refused == nil {
+		p.tier.trustLog()
+		p.log.repeat(func(l *commitlog.Log) error { return l.AppendCopied(batches, compacted) })
+		if value, _ := d.Tags.Field(tagged.MirrorFloor); len(value) == 8 {
+			p.Log().RaiseFloor(int64(binary.BigEndian.Uint64(value)))
+		}
+	} else if !p.dir().Full() || p.Log().Failed() != nil {
 		p.mu.Unlock()
-		return false, err
-	}
-	p.tier.trustLog()
-	p.log.repeat(func(l *commitlog.Log) error { return l.AppendCopied(batches, compacted) })
-	if value, _ := d.Tags.Field(tagged.MirrorFloor); len(value) == 8 {
-		p.Log().RaiseFloor(int64(binary.BigEndian.Uint64(value)))
+		return false, refused
 	}
 	moved := p.state.Follow(d.HighWatermark, p.Log().Bounds().End)
 	if moved {
@@ -103,7 +109,7 @@ func (p *Partition) receive(at position, d *wire.FetchResponsePartitionData) (ch
 	if b := p.Log().Bounds(); d.LogStartOffset > b.Start && b.HighWatermark > b.Start {
 		changed, err = true, p.Log().AdvanceStart(min(d.LogStartOffset, b.HighWatermark))
 	}
-	return changed, err
+	return changed, cmp.Or(refused, err)
 }
 
 // compactedTo returns what the leader says about the gaps in its records; see commitlog.Log.CompactedTo.

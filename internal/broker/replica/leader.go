@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/isr"
@@ -44,37 +45,62 @@ func (p *Partition) Upcoming() int64 {
 
 // AwaitFlush waits until the high watermark has reached what Upcoming returned at the
 // time of the call. It gives up if ctx ends, the log fails or another broker leads.
-func (p *Partition) AwaitFlush(ctx context.Context) { p.awaitWatermark(ctx, p.Upcoming()) }
+func (p *Partition) AwaitFlush(ctx context.Context) {
+	to := p.Upcoming()
+	p.awaitWatermark(ctx, func() bool { return p.log.hw.Load() >= to })
+}
 
 // CatchUp waits until CaughtUp, or until ctx ends or another broker leads. While there are too
-// few in-sync replicas, the high watermark does not move, and CatchUp does not wait.
+// few in-sync replicas, the high watermark may never get there, and CatchUp does not wait.
 func (p *Partition) CatchUp(ctx context.Context) {
-	p.mu.Lock()
-	to, stands := p.state.EpochStart(), p.state.UnderMinISR()
-	p.mu.Unlock()
-	if !stands {
-		p.awaitWatermark(ctx, to)
+	if !p.UnderMinISR() {
+		p.awaitWatermark(ctx, p.CaughtUp)
 	}
 }
 
-// CaughtUp reports whether the high watermark has reached the start of the leader's epoch.
-// Below, it may be less than what the last leader has told consumers (KIP-207).
+// CaughtUp reports whether the high watermark is known to be no less than what earlier leaders have told consumers (KIP-207).
 func (p *Partition) CaughtUp() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.state.Watermark() >= p.state.EpochStart()
+	return p.state.CaughtUp()
 }
 
-// awaitWatermark waits until the high watermark has reached an offset. It gives up as AwaitFlush does.
-func (p *Partition) awaitWatermark(ctx context.Context, to int64) {
-	if p.log.hw.Load() >= to {
+// catchUpBy lets a follower's fetch show how far earlier leaders can have committed, and reports whether that makes this one
+// CaughtUp. A follower with a full disk would never reach the start of the leader's epoch. mu is not held.
+func (p *Partition) catchUpBy(q *ReadQuery) bool {
+	if p.proposer == nil {
+		return false
+	}
+
+	// The broker's epoch and its membership come from one image, because a new epoch may have ended the membership.
+	image := p.proposer.s.latestImage()
+	m, ok := p.in(image)
+	if b := image.Broker(q.FollowerID); !ok || b == nil || b.Epoch != q.FollowerEpoch || m.LeaderEpoch != q.LeaderEpoch {
+		return false
+	}
+	if !slices.Contains(m.ISR, q.FollowerID) && !slices.Contains(m.ELR, q.FollowerID) {
+		return false
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.state.LeaderEpoch() != q.LeaderEpoch {
+		return false
+	}
+	p.state.Complete(q.FollowerID, q.FollowerEpoch)
+	return p.state.CaughtUp()
+}
+
+// awaitWatermark waits for a condition on the high watermark. It gives up as AwaitFlush does.
+func (p *Partition) awaitWatermark(ctx context.Context, reached func() bool) {
+	if reached() {
 		return
 	}
 	w := NewWaiter()
 	var h Watch
 	h.Start(p, w, 0, OnWatermark)
 	defer h.Stop()
-	for p.log.hw.Load() < to && p.leads() && p.Log().Failed() == nil {
+	for !reached() && p.leads() && p.Log().Failed() == nil {
 		select {
 		case <-w.Ready():
 			w.Moved(nil, func(int32) *Watch { return &h })
@@ -276,8 +302,9 @@ func (p *Partition) Followed(q *ReadQuery, now time.Time) error {
 	moved = err == nil && p.state.Starts(q.FollowerID, q.FollowerStart) || moved
 	joins := welcome && p.state.Joins(q.FollowerID, now) && now.Sub(p.refused) > patience
 	p.handover.noteFetch(p.state, p.proposer)
+	behind := err == nil && !p.state.CaughtUp()
 	p.mu.Unlock()
-	if moved {
+	if behind && p.catchUpBy(q) || moved {
 		p.wake(OnWatermark, nil)
 	}
 	if joins {

@@ -14,7 +14,7 @@ import (
 // decisionOf returns what replication needs to know about a partition's metadata.
 func decisionOf(m *metadata.Partition) isr.Partition {
 	return isr.Partition{
-		Replicas: m.Replicas, ISR: m.ISR, Adding: m.Adding, Handover: m.Handover,
+		Replicas: m.Replicas, ISR: m.ISR, ELR: m.ELR, Adding: m.Adding, Handover: m.Handover,
 		Leader: m.Leader, LeaderEpoch: m.LeaderEpoch, PartitionEpoch: m.PartitionEpoch,
 	}
 }

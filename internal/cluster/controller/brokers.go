@@ -281,7 +281,7 @@ func withoutDirectories(img *metadata.Image, env *Env, broker int32) []metadata.
 	return everyPartition(img, env, func(p metadata.Partition) bool {
 		return slices.Contains(p.ISR, broker) && (missing(b, p.Placement) || env.outdone(img, b, p.Placement))
 	}, func(c *change) {
-		if missing(b, &c.Placement) || c.outdone(broker) {
+		if missing(b, &c.Placement) || c.outdone(broker) && !c.needsReserve(broker) {
 			c.without(broker)
 		}
 	})

@@ -136,5 +136,17 @@ func (c *change) outdone(id int32) bool {
 
 // keptOut reports whether a replica's disk keeps it from joining the ISR.
 func (c *change) keptOut(id int32) bool {
-	return c.full(id) || c.Spares(c.env.Sessions.aside, id, c.minISR)
+	return c.full(id) && !c.needsReserve(id) || c.Spares(c.env.Sessions.aside, id, c.minISR)
+}
+
+// needsReserve reports whether a replica on a full disk belongs in the ISR all the same. A full disk keeps a reserve for the
+// coordinators' topics. Without enough replicas of them, no group could read the records that have filled it.
+func (c *change) needsReserve(id int32) bool {
+	b, d := c.img.Broker(id), c.env.Sessions.disks[id]
+	if holds(d.slow, b, &c.Placement) || len(remove(c.old.ISR, id)) >= c.effectiveMinISR() {
+		return false
+	}
+
+	t := c.img.TopicByID(c.topic)
+	return t != nil && isGrowing(t.Name)
 }

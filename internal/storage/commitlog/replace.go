@@ -227,11 +227,12 @@ func (l *Log) startAt(offset int64, old segmentList) error {
 	})
 }
 
-// sealIfEmptied seals a large active segment if a new start deletes all its records, and no retention would ever free it.
+// sealIfEmptied seals a large active segment if a new start deletes all its records, and no retention would ever free it,
+// or the disk is full.
 func (l *Log) sealIfEmptied(start int64) error {
 	const worthBytes = 1 << 20
 
-	if o := l.opts.Load(); o.Tiered || !o.Delete || o.RetentionMs >= 0 {
+	if o := l.opts.Load(); o.Tiered || !o.Delete || o.RetentionMs >= 0 && !l.d.Full() {
 		return nil
 	}
 

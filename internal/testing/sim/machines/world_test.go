@@ -369,6 +369,7 @@ func (w *world) observe(b *broker, to int) {
 	b.min = minISR(d.img)
 	b.state.SetMinISR(w.bugs.min(b.min))
 	p := isr.Partition{Replicas: d.part.Replicas, ISR: d.part.ISR, Leader: d.part.Leader, LeaderEpoch: d.part.LeaderEpoch, PartitionEpoch: d.part.PartitionEpoch}
+	p.ELR = d.part.ELR
 	epoch := b.state.LeaderEpoch()
 	if b.state.Become(p, int64(len(b.log)), w.now) && !w.bugs.noEpochStart {
 		b.begin(p.LeaderEpoch)
@@ -411,12 +412,19 @@ func (w *world) counts(b *broker) int64 {
 	return int64(len(b.log))
 }
 
+// confirmedByELR reports whether a leader with too few in-sync replicas may commit up to hw: the records are of earlier
+// epochs, and its ISR and its ELR together are enough. That all of these have them is checked with every state.
+func (w *world) confirmedByELR(b *broker, hw int) bool {
+	p := w.meta[b.seen-1].part
+	return b.log[hw-1].epoch < p.LeaderEpoch && len(p.ISR)+len(p.ELR) >= min(b.min, len(w.brokers))
+}
+
 func (w *world) advance(b *broker) {
 	if !b.state.Leading() || !b.state.Advance(w.counts(b)) {
 		return
 	}
 	hw := int(b.state.Watermark())
-	if isr := w.meta[b.seen-1].part.ISR; len(isr) < min(b.min, len(w.brokers)) {
+	if isr := w.meta[b.seen-1].part.ISR; len(isr) < min(b.min, len(w.brokers)) && !w.confirmedByELR(b, hw) {
 		panic(violation(fmt.Sprintf("%d raises the high watermark to %d with the ISR %v and min.insync.replicas=%d", b.id, hw, isr, b.min)))
 	}
 	w.say("%d raises the high watermark to %d", b.id, hw)
