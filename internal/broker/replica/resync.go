@@ -62,6 +62,9 @@ func (r *ReadResult) restartAt(l *commitlog.Log, start int64) {
 
 // resync empties the log of a follower, which continues at start with the producers in a seed.
 func (p *Partition) resync(at position, start int64, seed commitlog.Seed) error {
+	if len(seed) == 0 && start <= at.start { // it knows the producers before its own start itself
+		seed = p.Log().SeedAt(start)
+	}
 	return p.shorten(at, func(l *commitlog.Log) error { return l.ResetWith(start, seed) })
 }
 
@@ -76,5 +79,5 @@ func (p *Partition) truncate(at position, epoch int32, end int64) error {
 	if err != nil || at.end >= compacted || at.end == at.start || p.inSync(p.self) {
 		return err
 	}
-	return p.resync(at, at.start, p.Log().SeedAt(at.start))
+	return p.resync(at, at.start, nil)
 }
