@@ -71,6 +71,7 @@ func newDataPlane(e environment, dirs []*commitlog.Dir, peers *peer.Client, epoc
 		Peers: peers, Address: cfg.BrokerAddress, Ask: e.cluster.Ask, InTouch: e.cluster.InTouch,
 		Logger: e.loggers.Logger("replica"), Registerer: e.reg,
 	})
+	p.replicas.UseStarvation(e.cluster.Starvation())
 	cacheBytes := int64(objectstore.DefaultCacheBytes)
 	if cfg.Store != nil {
 		cacheBytes = cfg.Store.CacheBytes

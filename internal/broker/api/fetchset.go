@@ -198,8 +198,11 @@ func (f *fetch) ask(c *rpc.Call, q *wire.FetchReader, room int) {
 			}
 		}
 	}
-	if f.follower {
-		f.api.replicas.HeardFollower(c.Arrived)
+	switch {
+	case f.follower && q.LinkProbe != 0:
+		f.api.replicas.HeardProbe(q.ReplicaID, q.LinkProbe)
+	case f.follower:
+		f.api.replicas.HeardFetch(q.ReplicaID, c.Arrived)
 	}
 	if f.follower && f.session {
 		f.sweep(c.Arrived)

@@ -70,6 +70,7 @@ type follower struct {
 	lastEnd   int64
 	lastFetch time.Time
 	barred    bool // the controller would refuse it now, see Admit
+	lost      bool // it cannot reach this broker, see NoteUnreachable
 	recopying bool // it was told to empty its log, and has not done so yet; see Recopies
 
 	keepsUp bool // its last fetch had all that the leader had at the one before, a short time earlier
@@ -333,7 +334,7 @@ func (s *State) Raise(start int64) { s.watermark = max(s.watermark, start) }
 // own epoch. A follower joins if it has reached both the high watermark and the start
 // of this leader epoch with a fetch in that epoch. It leaves if it has not caught up
 // for longer than the allowed lag, wherever its log ends: on an idle partition, a dead
-// follower has everything too.
+// follower has everything too. It leaves earlier if it is unreachable.
 //
 // There is one proposed change at a time. The high watermark waits for its members
 // until Become brings the controller's decision, or Refused ends it.
@@ -351,6 +352,7 @@ func (s *State) Propose(selfEpoch int64, now time.Time) *Change {
 			leaving = append(leaving, f.id)
 		}
 	}
+	leaving = s.withUnreachable(leaving)
 	if len(joining)+len(leaving) == 0 {
 		return nil
 	}
@@ -414,7 +416,7 @@ func (s *State) belongs(f *follower, now time.Time) bool {
 	if now.Sub(f.caughtUp) > s.maxLag || f == s.nextToRecopy() {
 		return false
 	}
-	return slices.Contains(s.part.ISR, f.id) || !f.barred && s.reached(f)
+	return slices.Contains(s.part.ISR, f.id) || !f.barred && !f.lost && s.reached(f)
 }
 
 // Refused withdraws a proposed change that the controller has refused for good, with

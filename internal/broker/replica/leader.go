@@ -24,11 +24,15 @@ func (p *Partition) advance() bool {
 	if o.FlushBeforeAck || p.flushEvery.Load() == 1 {
 		own = p.log.flushedEnd(b)
 	}
-	if !p.state.Advance(own) {
-		return false
+
+	moved := p.state.Advance(own)
+	if moved {
+		p.setHighWatermark()
 	}
-	p.setHighWatermark()
-	return true
+	if p.state.Watermark() < b.End && len(p.state.ISR()) > 1 && p.proposer != nil {
+		p.proposer.links.noteUncommitted()
+	}
+	return moved
 }
 
 // Upcoming returns the high watermark as it will be once the disk has everything

@@ -22,6 +22,7 @@ type proposer struct {
 	s        *Set
 	wake     chan struct{}
 	reporter *reporter
+	links    *linkMonitor
 	stopping atomic.Bool // see Set.Drain
 
 	mu  sync.Mutex // guards due
@@ -40,7 +41,7 @@ const (
 )
 
 func newProposer(s *Set) *proposer {
-	return &proposer{s: s, wake: make(chan struct{}, 1), reporter: newReporter(s)}
+	return &proposer{s: s, wake: make(chan struct{}, 1), reporter: newReporter(s), links: newLinkMonitor(s)}
 }
 
 // look has the proposer look at a partition soon.
@@ -226,6 +227,7 @@ func (p *Partition) propose(s *Set, epoch int64, now time.Time) *isr.Change {
 		b := image.Broker(id)
 		return b != nil && b.Active() && (epoch == -1 || epoch == b.Epoch)
 	})
+	p.state.NoteUnreachable(s.proposer.links.isDown)
 	return p.state.Propose(epoch, now)
 }
 

@@ -44,6 +44,7 @@ const (
 	CompactedTo    = 0x6b63 // how far the leader of a mirror topic has compacted its log
 	MirrorFloor    = 0x6b66 // the offset below which no failover truncates the partition of a standby
 	Compared       = 0x6b64 // the leader has found the follower's log to be a prefix of its own
+	LinkProbe      = 0x6b70 // a leader asks a silent follower for an echo, or the follower sends it
 	SlowDisks      = 0x6b7f // the latencies of a broker's disks, and the disks that are set aside; clients ask for these too
 	Lag            = 0x6b6c // how far offsets are behind the partitions that a broker leads
 	Heartbeats     = 0x6b68 // how long each member of a share group has been silent, instead of its description
@@ -108,6 +109,7 @@ var fields = []Field{
 	{"FetchResponse", CompactedTo, "int64", 8},
 	{"FetchResponse", Compared, "empty", 0},
 	{"FetchResponse", MirrorFloor, "int64", 8},
+	{"FetchRequest", LinkProbe, "uint8", 1},
 
 	{"VotersRecord", OldVoters, "VotersRecord", MaxPortableBytes},
 	{"RemoveTopicRecord", Deletion, "metadata.Deletion", MaxPortableBytes},

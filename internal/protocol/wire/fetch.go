@@ -1,5 +1,7 @@
 package wire
 
+import "github.com/klamm/klamm/internal/protocol/tagged"
+
 // FetchReader reads the body of a Fetch request of any version in place, without allocating. Open checks the
 // whole body first. Returned strings alias the body.
 type FetchReader struct {
@@ -13,6 +15,7 @@ type FetchReader struct {
 	SessionEpoch   int32 // -1 before version 7: no session
 	RackID         string
 	ClusterID      string // "" when null or absent
+	LinkProbe      byte   // the value of tagged.LinkProbe; 0 when absent
 
 	d         Decoder
 	forgotten Decoder // at the forgotten topics
@@ -153,6 +156,10 @@ func (r *FetchReader) tags(d *Decoder) {
 			var s FetchRequestReplicaState
 			s.decode(d, r.version)
 			r.ReplicaID, r.ReplicaEpoch = s.ReplicaId, s.ReplicaEpoch
+		case t.id == tagged.LinkProbe:
+			if value := d.unknown(&t); len(value) == 1 {
+				r.LinkProbe = value[0]
+			}
 		default:
 			d.unknown(&t)
 		}
