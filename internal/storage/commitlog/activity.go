@@ -1,48 +1,59 @@
 package commitlog
 
-import "time"
+import (
+	"sync/atomic"
+	"time"
 
-// A directory that nobody writes to rests: Dir.maintain then comes every restInterval instead of every second.
-const (
-	restInterval = 10 * time.Second
-	// restAfter is how many rounds without a write come first. lookForFiles needs them.
-	restAfter = 3
+	"github.com/klamm/klamm/internal/foundation/cadence"
 )
 
-// The values of Dir.use.
+// A directory that nobody writes to is dormant: Dir.maintain then comes every dormantInterval instead of every second.
+const (
+	dormantInterval = 10 * time.Second
+	// dormantAfter is how many rounds without a write come first. lookForFiles needs them.
+	dormantAfter = 3
+)
+
+// The values of activity.state.
 const (
 	used    int32 = iota // since the last round of maintain
 	unused               // since that round
-	resting              // and maintain has to be woken
+	dormant              // and maintain has to be woken
 )
 
-// stir notes that there is work for the next round of maintain, and reports whether the directory was resting.
-func (d *Dir) stir() (rested bool) {
-	if d.use.Load() == used { // all logs share the cache line
+// activity tells Dir.maintain whether a directory is in use.
+type activity struct {
+	// state is set to used by anybody. Only maintain makes it unused, and then dormant.
+	state atomic.Int32
+	// wake gets a value whenever state leaves dormant.
+	wake chan struct{}
+	// idleRounds counts the rounds since the last one that found the directory used. It belongs to maintain.
+	idleRounds int
+}
+
+// note notes that there is work for the next round of maintain, and reports whether the directory was dormant.
+func (a *activity) note() (wasDormant bool) {
+	if a.state.Load() == used { // all logs share the cache line
 		return false
 	}
 
-	rested = d.use.Swap(used) == resting
-	if rested {
-		d.poke()
+	wasDormant = a.state.Swap(used) == dormant
+	if wasDormant {
+		cadence.Wake(a.wake)
 	}
-	return rested
+	return wasDormant
 }
 
-// beginAppend ends a rest. Files may have been removed meanwhile, and no record may be acknowledged from those.
-func (d *Dir) beginAppend() {
-	if d.stir() && d.reachable() == nil {
-		d.wal.Look()
+// endRound reports whether the directory is dormant after a round of maintain. hasWork reports whether something is left for the
+// next one. It is called after state has become unused, so work that it misses keeps the directory awake through note.
+func (a *activity) endRound(hasWork func() bool) bool {
+	if a.state.CompareAndSwap(used, unused) {
+		a.idleRounds = 0
 	}
-}
+	a.idleRounds++
 
-// rest reports whether the next round of maintain can wait for restInterval. idle counts the rounds without a write.
-func (d *Dir) rest(idle *int) bool {
-	if d.use.CompareAndSwap(used, unused) {
-		*idle = 0
+	if a.idleRounds <= dormantAfter || hasWork() {
+		return false
 	}
-	*idle++
-
-	due := d.space.HasDeleted() || d.space.Full() || d.timed.Load() || d.watermarkMoved.Load() || d.opt.RetentionCheckInterval < restInterval
-	return *idle > restAfter && !due && (d.use.CompareAndSwap(unused, resting) || d.use.Load() == resting)
+	return a.state.CompareAndSwap(unused, dormant) || a.state.Load() == dormant
 }

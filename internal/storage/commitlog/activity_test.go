@@ -16,15 +16,15 @@ func rested(t *testing.T, test func(t *testing.T, d *Dir, l *Log)) {
 		defer func() { _ = stop() }() // a test may let it fail
 		appendOne(t, l, batch(t, plain(), 1, 1, 100), true)
 
-		time.Sleep(restInterval + time.Second)
-		if d.use.Load() != resting {
-			t.Fatal("the directory does not rest")
+		time.Sleep(dormantInterval + time.Second)
+		if d.activity.state.Load() != dormant {
+			t.Fatal("the directory is not dormant")
 		}
 		test(t, d, l)
 	})
 }
 
-func TestADirectoryThatWasMovedDuringARestTakesNoRecord(t *testing.T) {
+func TestADirectoryThatWasMovedWhileDormantTakesNoRecord(t *testing.T) {
 	rested(t, func(t *testing.T, d *Dir, l *Log) {
 		if err := d.fs.Rename(d.path, "elsewhere"); err != nil {
 			t.Fatal(err)
@@ -35,7 +35,7 @@ func TestADirectoryThatWasMovedDuringARestTakesNoRecord(t *testing.T) {
 	})
 }
 
-func TestAHighWatermarkIsStoredInTimeDuringARest(t *testing.T) {
+func TestAHighWatermarkIsStoredInTimeWhileDormant(t *testing.T) {
 	rested(t, func(t *testing.T, d *Dir, l *Log) {
 		l.StoreHighWatermark(1)
 		time.Sleep(time.Second)

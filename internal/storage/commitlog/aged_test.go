@@ -148,7 +148,7 @@ func (a *agedLog) checkpoint() {
 	a.t.Helper()
 	a.committed = a.l.Bounds().End
 	a.l.SetHighWatermark(a.committed)
-	a.must(a.d.checkpointNow([]*Log{a.l}))
+	a.must(a.d.checkpoints.write([]*Log{a.l}))
 }
 
 func (a *agedLog) send(b record.Batch) *Entry {
@@ -283,9 +283,9 @@ func TestWhatHasExpiredStaysSoAfterAKill(t *testing.T) {
 			a.fill(10_000)
 		}
 
-		a.d.due, a.l.pending = nil, false
+		a.d.checkpoints.due, a.l.pending = nil, false
 		a.l.ExpireProducers(a.now.Add(2 * time.Hour))
-		a.must(a.d.checkpointNow(a.d.due))
+		a.must(a.d.checkpoints.write(a.d.checkpoints.due))
 
 		a.restart()
 		if n := a.l.prod.Len() + int(a.l.prod.IdleLen()); n > 0 {
@@ -298,9 +298,9 @@ func TestASealedSegmentOfAnyLogGetsACheckpoint(t *testing.T) {
 	a := newAgedLog(t, DirOptions{}, agedSegment)
 	for range 8 {
 		a.fill(agedSegment)
-		due := a.d.due
-		a.d.due = nil
-		a.must(a.d.checkpointNow(due))
+		due := a.d.checkpoints.due
+		a.d.checkpoints.due = nil
+		a.must(a.d.checkpoints.write(due))
 	}
 
 	a.restart(journal.RecentFile)

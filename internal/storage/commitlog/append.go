@@ -367,7 +367,7 @@ func (a *appending) finish() error {
 	}
 	// A sealed segment is synced in the background, as in Kafka. So a crash never leaves much more than one to read.
 	if a.due || a.rolled {
-		l.d.checkpoint(l)
+		l.d.checkpoints.request(l)
 	}
 	if a.recent {
 		l.noteRecent(1)

@@ -134,7 +134,7 @@ func TestACommitDoesNotWaitBehindACheckpointOfItsLog(t *testing.T) {
 		rest := d.device.Acquire(iosched.Bulk, iosched.OperationBytes)
 
 		done := make(chan error, 1)
-		go func() { done <- d.checkpointNow([]*Log{l}) }()
+		go func() { done <- d.checkpoints.write([]*Log{l}) }()
 		synctest.Wait()
 
 		appendOne(t, l, valueBatch(t, "v"), false)
@@ -166,7 +166,7 @@ func TestASyncInTheBackgroundClaimsOnlyWhatItMadeDurable(t *testing.T) {
 		add(l, 3000)
 
 		f.writingBack = func() { c.meanwhile(l) }
-		must(t, d.checkpointNow([]*Log{l}))
+		must(t, d.checkpoints.write([]*Log{l}))
 		if got := l.Bounds().Flushed; got != c.flushed {
 			t.Errorf("during %s: flushed up to %d", name, got)
 		}

@@ -51,7 +51,7 @@ func TestCase18DerivedStateFitsAnInterruptedTruncation(t *testing.T) {
 				epoch := int32(i / 3)
 				err = errors.Join(l.StartEpoch(epoch), l.Append([]*Entry{{Records: batch(t, idempotent(1, 0, int32(i)), 5, 1, 900), Client: true}}, epoch, time.Now()))
 			}
-			if err = errors.Join(err, l.Sync(), d.checkpointNow([]*Log{l})); err != nil {
+			if err = errors.Join(err, l.Sync(), d.checkpoints.write([]*Log{l})); err != nil {
 				return err
 			}
 			m.PowerOffAfter(1 + call/2)

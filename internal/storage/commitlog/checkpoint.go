@@ -1,74 +1,14 @@
 package commitlog
 
 import (
-	"cmp"
-	"context"
 	"math"
 	"path"
 	"slices"
-	"time"
 
-	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
-
-// checkpoints writes the checkpoints that are requested, until ctx ends. They wait for the device's scheduler, which the checks
-// of maintain must not.
-func (d *Dir) checkpoints(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-d.checkpointDue:
-		}
-
-		d.mu.Lock()
-		due := d.due
-		d.due = nil
-		d.mu.Unlock()
-		if len(due) > 0 {
-			// If the disk is full, the journal falls behind, and a crash costs more reading.
-			if err := d.checkpointNow(due); err != nil && d.Err() == nil {
-				d.opt.Logger.Warn("the journal could not be updated", "event", "checkpoint_failed", "directory", d.path, "err", err)
-			}
-		}
-	}
-}
-
-// checkpointEvery is how far the journal may fall behind what is flushed. After a power
-// failure, nothing else distinguishes damage from unfinished writes.
-const checkpointEvery = 30 * time.Second
-
-// checkpointFlushed requests a checkpoint of every log that has changed or lacks summaries, and needs no fsync for it.
-func (d *Dir) checkpointFlushed(now time.Time) {
-	for l := range d.all() {
-		l.evictIdle(now)
-
-		l.store.st.Lock()
-		due := l.store.made && l.flusher.flushed == l.store.end && (l.store.stale || l.store.needsSummaries())
-		l.store.st.Unlock()
-		if due {
-			d.checkpoint(l)
-		}
-	}
-}
-
-// checkpoint requests a checkpoint of a log.
-func (d *Dir) checkpoint(l *Log) {
-	l.store.st.Lock()
-	told := l.pending
-	l.pending = true
-	l.store.st.Unlock()
-	if told {
-		return
-	}
-	d.mu.Lock()
-	d.due = append(d.due, l)
-	d.mu.Unlock()
-	cadence.Wake(d.checkpointDue)
-}
 
 // captured is a unit that is not in the journal yet.
 type captured struct {
@@ -76,57 +16,6 @@ type captured struct {
 	u *journal.Unit
 	// base is the one that u amends, or else what it becomes.
 	base *unitBase
-}
-
-// checkpointNow makes logs durable and writes their units to the journal.
-func (d *Dir) checkpointNow(logs []*Log) error {
-	var units []captured
-	var failed error
-	for group := range slices.Chunk(logs, syncGroup) {
-		synced, err := d.captureAndSync(group)
-		if err != nil && d.Err() != nil {
-			return err
-		}
-		units = append(units, synced...)
-		failed = cmp.Or(failed, err)
-	}
-	if err := d.write(units); err != nil {
-		return err
-	}
-	return failed
-}
-
-// captureAndSync returns the units of those logs that it could make durable. They are captured before the sync, so that none
-// describes more than is durable.
-func (d *Dir) captureAndSync(logs []*Log) (synced []captured, failed error) {
-	var units []captured
-	var flushers []*logFlusher
-	for _, l := range logs {
-		l.completeSummaries()
-		units = append(units, l.capture())
-		flushers = append(flushers, &l.flusher)
-	}
-
-	errs := map[*logFlusher]error{}
-	d.writeback.syncTogether(iosched.Sync, flushers, func(lf *logFlusher, err error) { errs[lf] = err })
-
-	for _, c := range units {
-		err := errs[&c.l.flusher]
-		if err == nil {
-			err = c.l.flusher.nameAll()
-		}
-
-		switch {
-		case err == nil:
-			c.l.store.saveIndexes(unsavedAtCheckpoint)
-			c.l.publishSummaries()
-			synced = append(synced, c)
-		case !c.l.deleted() || d.Err() != nil:
-			c.l.store.markStale()
-			failed = err
-		}
-	}
-	return synced, failed
 }
 
 // capture returns a unit for the log as it is now, which will go into the journal.
@@ -207,26 +96,6 @@ func (l *Log) unitFrom(offset int64, segment int) *journal.Unit {
 		})
 	}
 	return u
-}
-
-// write writes units to the journal, except for logs that were deleted.
-func (d *Dir) write(units []captured) error {
-	if err := d.binding.RecordCommit(); err != nil && d.Err() != nil {
-		return err
-	}
-
-	list := make([]journal.Checkpoint, len(units))
-	for i, c := range units {
-		list[i] = c
-	}
-
-	err := d.journal.Write(list)
-	if err != nil {
-		for _, c := range units {
-			c.l.store.markStale()
-		}
-	}
-	return err
 }
 
 // unitBase is what a log knows about its base in the journal. The log's mu guards it.

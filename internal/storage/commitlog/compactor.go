@@ -240,7 +240,7 @@ func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []
 	})
 	if err == nil {
 		l.tail.forgetBefore(with.Until)
-		l.d.checkpoint(l) // until then, a start after a crash has to look at the summaries
+		l.d.checkpoints.request(l) // until then, a start after a crash has to look at the summaries
 	}
 	return err
 }

@@ -299,7 +299,7 @@ func (c *crasher) step() error {
 		return c.truncate()
 	case r < 88:
 		c.l.SetHighWatermark(c.m.acked)
-		return c.note(c.d.checkpointNow([]*Log{c.l}))
+		return c.note(c.d.checkpoints.write([]*Log{c.l}))
 	case r < 90:
 		return c.advance()
 	case r < 92:
@@ -558,7 +558,7 @@ func (c *crasher) clean() error {
 		c.l.compactor.cleaned.to, c.l.compactor.cleaned.at = w.indexed, w.now
 		c.l.store.st.Unlock()
 		if c.rng.IntN(2) == 0 {
-			err = c.d.checkpointNow([]*Log{c.l})
+			err = c.d.checkpoints.write([]*Log{c.l})
 		}
 	}
 	return c.note(err)

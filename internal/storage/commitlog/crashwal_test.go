@@ -81,7 +81,7 @@ func (c *crasher) volumeStep() error {
 		v.snapshot, v.snapshotAt = c.mem.Clone(0), c.d.wal.VolumeCommit()
 		return nil
 	default:
-		err := c.d.checkpointNow([]*Log{c.l})
+		err := c.d.checkpoints.write([]*Log{c.l})
 		v.checkpointAt = c.d.wal.VolumeCommit()
 		return err
 	}

@@ -196,7 +196,7 @@ func TestADamagedLogIsRepairedOrGoesOnWhenAllowed(t *testing.T) {
 		if err := send(l); err != nil {
 			t.Fatal(err)
 		}
-		if err := d.checkpointNow([]*Log{l}); err != nil {
+		if err := d.checkpoints.write([]*Log{l}); err != nil {
 			t.Fatal(err)
 		}
 		got, damage := readAround(t, l)
@@ -293,7 +293,7 @@ func TestMissingFilesAreDamage(t *testing.T) {
 	for range 12 {
 		appendOne(t, l, batch(t, plain(), 1, 2, 100), true) // three a segment
 	}
-	if err := d.checkpointNow([]*Log{l}); err != nil {
+	if err := d.checkpoints.write([]*Log{l}); err != nil {
 		t.Fatal(err)
 	}
 	_ = d.Close()

@@ -72,14 +72,14 @@ func TestATornJournalDoesNotBringADeletedLogBack(t *testing.T) {
 	}
 
 	// The deletion has to be in a later sector than the unit that it ends.
-	err := d.checkpointNow(logs)
+	err := d.checkpoints.write(logs)
 	size := func() int64 {
 		info, err := m.Stat("data/" + journal.FileName)
 		must(t, err)
 		return info.Size()
 	}
 	for start := size(); err == nil && size() < start+4096; {
-		err = d.checkpointNow(logs[1:])
+		err = d.checkpoints.write(logs[1:])
 	}
 	if err := errors.Join(err, d.Delete(deletedID)); err != nil {
 		t.Fatal(err)
@@ -101,7 +101,7 @@ func TestATornJournalDoesNotBringADeletedLogBack(t *testing.T) {
 		}
 	})
 	defer m.OnChange(nil)
-	if err := d.checkpointNow(logs[1:]); err != nil {
+	if err := d.checkpoints.write(logs[1:]); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -110,7 +110,7 @@ func TestATornJournalDoesNotBringADeletedLogBack(t *testing.T) {
 func failDeletion(t *testing.T) (*disk.Mem, *Dir, ID) {
 	m, d, l, id := oneLog(t)
 	appendOne(t, l, batch(t, plain(), 1, 1, 100), true)
-	if err := d.checkpointNow([]*Log{l}); err != nil {
+	if err := d.checkpoints.write([]*Log{l}); err != nil {
 		t.Fatal(err)
 	}
 	appendOne(t, l, batch(t, plain(), 1, 2, 100), true)

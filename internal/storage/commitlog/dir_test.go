@@ -217,7 +217,7 @@ func TestAFullDiskRefusesAppendsUntilThereIsRoom(t *testing.T) {
 	if err := l.Sync(); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.checkpointNow([]*Log{l}); err != nil {
+	if err := d.checkpoints.write([]*Log{l}); err != nil {
 		t.Fatal(err)
 	}
 	m.SetCapacity(0)
@@ -256,7 +256,7 @@ func TestAFailedFsyncStopsTheDirectory(t *testing.T) {
 func TestDeleteAndTopicIDs(t *testing.T) {
 	m, d, l := memLog(t, DefaultOptions())
 	appendOne(t, l, batch(t, plain(), 1, 1, 900), true)
-	if err := d.checkpointNow([]*Log{l}); err != nil {
+	if err := d.checkpoints.write([]*Log{l}); err != nil {
 		t.Fatal(err)
 	}
 	if err := d.Delete(ID{Topic: "t"}); err != nil {
@@ -324,7 +324,7 @@ func TestSealedSegmentsAreClosedOnceTheyAreSynced(t *testing.T) {
 	if err := l.Sync(); err != nil {
 		t.Fatal(err)
 	}
-	d.closeExcess()
+	d.openSegments.closeExcess()
 
 	open := 0
 	for _, s := range l.store.segs {

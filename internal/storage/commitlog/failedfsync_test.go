@@ -65,7 +65,7 @@ func TestTheJournalSurvivesItsFailedFsyncAndThenAPowerFailure(t *testing.T) {
 		"at a checkpoint": func(t *testing.T, m *disk.Mem, d *Dir) {
 			logs := longNamedLogs(t, d)
 			failJournalSyncs(m)
-			_ = d.checkpointNow(logs)
+			_ = d.checkpoints.write(logs)
 			if d.Err() == nil {
 				t.Fatal("the fsync has not failed")
 			}
@@ -74,7 +74,7 @@ func TestTheJournalSurvivesItsFailedFsyncAndThenAPowerFailure(t *testing.T) {
 		"at the start after a kill": func(t *testing.T, m *disk.Mem, d *Dir) {
 			logs := longNamedLogs(t, d)
 			d.fs.(*unsyncedJournalFS).skip = true // the process ends between the write and its fsync
-			_ = d.checkpointNow(logs)
+			_ = d.checkpoints.write(logs)
 			d.Close()
 
 			failJournalSyncs(m)
@@ -91,7 +91,7 @@ func TestTheJournalSurvivesItsFailedFsyncAndThenAPowerFailure(t *testing.T) {
 				m.Fail(nil)
 
 				d := openTestDir(t, m, "data", DirOptions{})
-				if err := d.checkpointNow(longNamedLogs(t, d)); err != nil {
+				if err := d.checkpoints.write(longNamedLogs(t, d)); err != nil {
 					t.Fatal(err)
 				}
 				m.Crash()
@@ -112,7 +112,7 @@ func TestADirectoryOpensAfterAFailedFsyncWithoutRoomForASecondJournal(t *testing
 	d := openTestDir(t, m, "data", DirOptions{})
 	logs := longNamedLogs(t, d)
 	failJournalSyncs(m)
-	_ = d.checkpointNow(logs)
+	_ = d.checkpoints.write(logs)
 	d.Close()
 
 	m.Fail(func(op disk.Op, name string) error {

@@ -269,7 +269,7 @@ func TestTruncationBelowTheStartSurvivesTwoCrashes(t *testing.T) {
 		appendOne(t, l, batch(t, plain(), int64(i), 3, 10), true)
 	}
 	l.SetHighWatermark(9)
-	if err := errors.Join(l.AdvanceStart(4), d.checkpointNow([]*Log{l})); err != nil {
+	if err := errors.Join(l.AdvanceStart(4), d.checkpoints.write([]*Log{l})); err != nil {
 		t.Fatal(err)
 	}
 	var crashed []*disk.Mem
@@ -307,7 +307,7 @@ func TestRecordsBeforeTheStartThatWereNeverSyncedAreNoDamage(t *testing.T) {
 			t.Fatal(err)
 		}
 		appendOne(t, l, batch(t, plain(), 1, 1, 600), true)
-		if err := errors.Join(l.Sync(), d.checkpointNow([]*Log{l})); err != nil {
+		if err := errors.Join(l.Sync(), d.checkpoints.write([]*Log{l})); err != nil {
 			t.Fatal(err)
 		}
 

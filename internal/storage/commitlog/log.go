@@ -61,7 +61,7 @@ type Log struct {
 // newLog returns an empty log without files.
 func (d *Dir) newLog(id ID) *Log {
 	l := &Log{logBase: logBase{d: d, id: id}, txns: txnIndex{firstOpen: -1}}
-	l.opts.Store(d.intern(Options{}))
+	l.opts.Store(d.options.intern(Options{}))
 
 	base, store := &l.logBase, &l.store
 	l.store = segmentStore{logBase: base}
@@ -133,7 +133,7 @@ func (l *Log) Throttle() {
 
 // SetOptions changes the log's options. They apply immediately.
 func (l *Log) SetOptions(o Options) {
-	l.compactor.setOptions(l.d.intern(o))
+	l.compactor.setOptions(l.d.options.intern(o))
 	if o.FlushBeforeAck {
 		l.RequestFlush()
 	}

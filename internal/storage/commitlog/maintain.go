@@ -12,16 +12,20 @@ import (
 func (d *Dir) maintain(ctx context.Context) {
 	tick := time.NewTimer(cadence.Until(time.Second))
 	defer tick.Stop()
-	idle, rests := 0, false
+	isDormant := false
+	hasWork := func() bool {
+		frequent := d.options.timed.Load() || d.opt.RetentionCheckInterval < dormantInterval
+		return frequent || d.space.HasDeleted() || d.space.Full() || d.watermarkMoved.Load()
+	}
 	retention := time.Now().Add(d.opt.RetentionCheckInterval)
 	remind := time.Now().Add(checkpointEvery)
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-d.wake:
-			if rests && d.use.Load() == used {
-				rests = false
+		case <-d.activity.wake:
+			if isDormant && d.activity.state.Load() == used {
+				isDormant = false
 				tick.Reset(0)
 			}
 		case <-tick.C:
@@ -29,7 +33,7 @@ func (d *Dir) maintain(ctx context.Context) {
 			d.lookForFiles(now)
 			d.space.Check()
 			d.retryRemovals()
-			d.closeExcess()
+			d.openSegments.closeExcess()
 			d.space.RemoveDue(tickTime)
 			d.strays.RemoveExpired(now)
 			d.flushOverdue(ctx, now)
@@ -47,8 +51,9 @@ func (d *Dir) maintain(ctx context.Context) {
 			}
 
 			interval := time.Second
-			if rests = d.rest(&idle); rests {
-				interval = restInterval
+			isDormant = d.activity.endRound(hasWork)
+			if isDormant {
+				interval = dormantInterval
 			}
 			tick.Reset(cadence.Until(interval))
 		}
@@ -70,58 +75,12 @@ func (d *Dir) Retain(ctx context.Context, now time.Time) {
 	}
 }
 
-func (d *Dir) poke() {
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
-}
-
 // Short returns how many bytes should be free and are not, so that deleted topics have to go before appends are refused.
 func (d *Dir) Short() int64 { return d.space.Short() }
 
-// opened notes that a sealed segment's file is open.
-func (d *Dir) opened(store *segmentStore, s *segment) {
-	d.mu.Lock()
-	d.sealed = append(d.sealed, sealed{store, s})
-	d.mu.Unlock()
-
-	d.closeOldest()
-}
-
-// closeExcess closes the sealed segments that had to stay open beyond the limit, because they were not synced yet.
-func (d *Dir) closeExcess() {
-	d.mu.Lock()
-	n := len(d.sealed)
-	d.mu.Unlock()
-
-	for n > 0 && d.closeOldest() {
-		n--
-	}
-}
-
-// closeOldest reports whether too many sealed segments are open, and if so tries to close the one that has been open longest.
-func (d *Dir) closeOldest() bool {
-	d.mu.Lock()
-	if len(d.sealed) <= d.opt.MaxOpenSealed {
-		d.mu.Unlock()
-		return false
-	}
-	old := d.sealed[0]
-	d.sealed = d.sealed[1:]
-	d.mu.Unlock()
-
-	if !old.store.closeSealed(old.s) {
-		d.mu.Lock()
-		d.sealed = append(d.sealed, old)
-		d.mu.Unlock()
-	}
-	return true
-}
-
 // flushOverdue requests flushes of logs whose records have waited for flush.ms.
 func (d *Dir) flushOverdue(ctx context.Context, now time.Time) {
-	if !d.timed.Load() {
+	if !d.options.timed.Load() {
 		return
 	}
 	clock := d.clock(now)
@@ -134,3 +93,28 @@ func (d *Dir) flushOverdue(ctx context.Context, now time.Time) {
 		}
 	}
 }
+
+// beginAppend wakes a dormant directory. Files may have been removed meanwhile, and no record may be acknowledged from those.
+func (d *Dir) beginAppend() {
+	if d.activity.note() && d.reachable() == nil {
+		d.wal.Look()
+	}
+}
+
+// checkpointFlushed requests a checkpoint of every log that has changed or lacks summaries, and needs no fsync for it.
+func (d *Dir) checkpointFlushed(now time.Time) {
+	for l := range d.all() {
+		l.evictIdle(now)
+
+		l.store.st.Lock()
+		due := l.store.made && l.flusher.flushed == l.store.end && (l.store.stale || l.store.needsSummaries())
+		l.store.st.Unlock()
+		if due {
+			d.checkpoints.request(l)
+		}
+	}
+}
+
+// checkpointEvery is how far the journal may fall behind what is flushed. After a power
+// failure, nothing else distinguishes damage from unfinished writes.
+const checkpointEvery = 30 * time.Second

@@ -2,6 +2,8 @@ package commitlog
 
 import (
 	"math"
+	"sync"
+	"sync/atomic"
 
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
@@ -160,4 +162,36 @@ func (o Options) normal() Options {
 		o.FlushMs = math.MaxInt64
 	}
 	return o
+}
+
+// optionsCache lets the logs of a directory share one copy of equal options.
+type optionsCache struct {
+	// timed is set for good once some log has had flush.ms.
+	timed atomic.Bool
+
+	mu sync.Mutex // guards shared
+	// shared has options with their defaults filled in. The copies never change.
+	shared map[Options]*Options
+}
+
+// intern returns the shared copy of options.
+func (c *optionsCache) intern(o Options) *Options {
+	o = o.normal()
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if p := c.shared[o]; p != nil {
+		return p
+	}
+
+	if c.shared == nil || len(c.shared) > 1000 { // most are no longer used
+		c.shared = map[Options]*Options{}
+	}
+	if o.FlushMs != math.MaxInt64 {
+		c.timed.Store(true)
+	}
+
+	p := new(o) // with &o, every call would allocate
+	c.shared[o] = p
+	return p
 }

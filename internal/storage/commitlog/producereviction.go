@@ -115,7 +115,7 @@ func (l *Log) forgetProducers(before int64) {
 
 	// A crash must not bring them back. That is not worth an fsync of the segments, so klamm.recent has to do for those.
 	if b := l.Bounds(); b.Flushed == b.End {
-		l.d.checkpoint(l)
+		l.d.checkpoints.request(l)
 	} else {
 		l.noteRecent(math.MaxInt64)
 	}

@@ -56,7 +56,7 @@ func TestPurgesAreKnownAfterEveryKindOfRestart(t *testing.T) {
 		c.purge(t)
 		want := c.l.Purged()
 		if how == "checkpoint" {
-			if err := c.d.checkpointNow([]*Log{c.l}); err != nil {
+			if err := c.d.checkpoints.write([]*Log{c.l}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -109,7 +109,7 @@ func TestWhatAStartDoesNotReadIsReadLater(t *testing.T) {
 		initDir(t, m, "data")
 		d, l, _ := restart(t, m, Options{})
 		fill(t, l, 0, 100)
-		if err := d.checkpointNow([]*Log{l}); err != nil {
+		if err := d.checkpoints.write([]*Log{l}); err != nil {
 			t.Fatal(err)
 		}
 		fill(t, l, 100, 900)

@@ -199,8 +199,13 @@ const unitFile = "klamm.unit"
 // removeLater removes a deleted file or directory after a delay in ms, or earlier if the disk is full.
 func (d *Dir) removeLater(name string, delayMs int64) {
 	d.space.RemoveLater(name, time.Now().Add(time.Duration(min(delayMs, maxDelay))*time.Millisecond))
-	d.stir()
+	d.activity.note()
 }
 
 // maxDelay is the greatest delay in milliseconds that fits into a time.Duration.
 const maxDelay = math.MaxInt64 / int64(time.Millisecond) / 2
+
+// Delete removes a partition's log, whether it is open or not. Its directory is renamed
+// immediately, and removed after Options.FileDeleteDelayMs. Deleting a partition that does not
+// exist is not an error.
+func (d *Dir) Delete(id ID) error { return d.remove(id, deleted) }

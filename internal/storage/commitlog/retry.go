@@ -1,9 +1,6 @@
 package commitlog
 
-import (
-	"errors"
-	"fmt"
-)
+import "errors"
 
 // retryable marks the failure of a log whose state in memory is still right: its last segment could not be opened or
 // written to. A failed fsync never is, and neither is a file that has disappeared with records in it.
@@ -28,25 +25,4 @@ func (l *Log) Retry() error {
 	}
 	l.mu.Unlock()
 	return l.flusher.settle() // the write-ahead log has dropped its entries meanwhile
-}
-
-// recoverAgain returns a new log in the place of one that could not be opened. It has an error too if the cause remains.
-func (d *Dir) recoverAgain(failed *Log) *Log {
-	failed.close()
-	l := d.newLog(failed.id)
-	l.unreplayed = failed.unreplayed
-	u, err := d.journal.Unit(l.name())
-	if err == nil {
-		err = l.recover(u, nil)
-	}
-	if err == nil && !l.store.made {
-		_, err = d.takeBack(l)
-	}
-	if err == nil {
-		err = l.flusher.rewrite() // the start has forgotten whether an fsync had failed
-	}
-	if err != nil {
-		l.setFailure(fmt.Errorf("recover %s: %w", l.name(), err))
-	}
-	return l
 }

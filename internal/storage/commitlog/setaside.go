@@ -1,11 +1,6 @@
 package commitlog
 
-import (
-	"fmt"
-
-	"github.com/klamm/klamm/internal/storage/commitlog/journal"
-	"github.com/klamm/klamm/internal/storage/disk"
-)
+import "fmt"
 
 // Strays returns the partitions whose directories are set aside.
 func (d *Dir) Strays() []ID { return d.strays.Partitions() }
@@ -60,27 +55,4 @@ func (d *Dir) Rename(from [16]byte, to ID) error {
 		return storageError(fmt.Errorf("restore %s: %w", to.Dir(), err))
 	}
 	return nil
-}
-
-// takeBack gives a new log the directory that was set aside for its partition, and reads it. It returns false if there is none.
-func (d *Dir) takeBack(l *Log) (bool, error) {
-	if found, err := d.strays.TakeBack(l.id); !found {
-		return false, err
-	}
-	if err := d.fs.SyncDir(d.path); err != nil {
-		return false, d.fail(fmt.Errorf("fsync directory %s: %w", d.path, err))
-	}
-	l.logger().Info("partition is in the metadata again, and gets its directory back", "event", "stray_directory_back", "directory", l.path(""))
-	var u *journal.Unit
-	if b, err := disk.ReadFile(d.fs, l.path(unitFile), disk.AnySize); err == nil {
-		u, _ = journal.ParseEntry(b) // without it, the summaries have to do
-		if err := d.fs.Remove(l.path(unitFile)); err != nil {
-			return false, err
-		}
-	}
-	err := l.recover(u, nil)
-	if err == nil && u == nil { // an fsync may have failed when it was set aside
-		err = l.flusher.rewrite()
-	}
-	return true, err
 }

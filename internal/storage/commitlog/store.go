@@ -138,7 +138,7 @@ func (ss *segmentStore) acquire(s *segment) (*handle, error) {
 	sealed := len(ss.segs) > 0 && ss.segs.last() != s
 	ss.st.Unlock()
 	if sealed {
-		ss.d.opened(ss, s)
+		ss.d.openSegments.add(ss, s)
 	}
 	if short { // what is left of it may be the last intact copy of some batches, so it stays readable
 		ss.d.scrubber.suspect(ss, s)

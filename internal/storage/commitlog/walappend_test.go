@@ -226,7 +226,7 @@ func TestTruncationRequestsAFlushOfWhatIsLeft(t *testing.T) {
 func unsettledLog(t *testing.T, m *disk.Mem) (*Dir, *Log) {
 	t.Helper()
 	d, logs := sharedDir(t, m, "a")
-	if err := d.checkpointNow(logs); err != nil {
+	if err := d.checkpoints.write(logs); err != nil {
 		t.Fatal(err)
 	}
 	for range 5 {

@@ -124,7 +124,7 @@ func TestALostLogIsRefusedUntilItIsBack(t *testing.T) {
 		v := newVolumeTest(t, disk.NewMem(1), "data")
 		old := v.m.Clone(0)
 		v.write()
-		v.must(v.d.checkpointNow([]*Log{v.l}))
+		v.must(v.d.checkpoints.write([]*Log{v.l}))
 		v.write()
 		v.m.Crash()
 		intact := v.m.Clone(0)

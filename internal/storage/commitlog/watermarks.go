@@ -16,7 +16,7 @@ func (l *Log) StoreHighWatermark(hw int64) {
 		l.hwKept, l.hwMoved = true, true
 		if moved := &l.d.watermarkMoved; !moved.Load() { // all logs share the cache line
 			moved.Store(true)
-			l.d.stir()
+			l.d.activity.note()
 		}
 	}
 }

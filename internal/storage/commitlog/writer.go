@@ -124,7 +124,7 @@ func (sw *segmentWriter) roll(base int64) error {
 		sw.queueDirty(s, s.size, 1)
 		sw.store.st.Unlock()
 	}
-	sw.d.opened(sw.store, s)
+	sw.d.openSegments.add(sw.store, s)
 	return nil
 }
 
