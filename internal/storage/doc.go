@@ -10,7 +10,13 @@
 //   - wal: a write-ahead log that many files share, so that one fsync is enough for all (wal.go)
 //   - offheap: memory that the garbage collector does not count, for caches and direct writes (offheap.go)
 //   - commitlog: one partition's log on disk: append, read, flush, retention, compaction, recovery (DESIGN.md,
-//     log.go)
+//     log.go, dir.go)
+//   - commitlog/journal, commitlog/walbinding, commitlog/space, commitlog/stray: what a log directory has beside its logs: their
+//     state for the next start, its write-ahead log, its free space, and the partitions that are set aside
+//   - commitlog/producer, commitlog/leaderepoch, commitlog/compaction: the rules for a log's producers, its leader epochs, and the
+//     records that a cleaner keeps
+//   - commitlog/indexfile, commitlog/summaryfile: the cache files of segments
+//   - commitlog/layout, commitlog/framing: the names and the encoding that those files share
 //   - s3: one bucket through minio-go, for tiered storage
 //     and the S3 sink (client.go, object.go)
 //   - objectstore: the objects of tiered storage behind one interface: in S3, in a directory or in memory; its keys,

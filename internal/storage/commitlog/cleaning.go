@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/compaction"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
@@ -18,7 +19,8 @@ import (
 // cleaning is one cleaning of a log. It belongs to one goroutine, and takes no lock itself.
 type cleaning struct {
 	cleanable
-	compaction
+	filter    *compaction.Filter
+	now       int64 // when it began, in ms
 	store     *segmentStore
 	compactor *logCompactor
 	// commit is Log.replaceCleaned.
@@ -35,7 +37,7 @@ type cleaning struct {
 // run reads the keys of the dirty segments, and then rewrites the segments up to the last key that it had room for.
 func (c *cleaning) run() error {
 	err := c.indexKeys()
-	for i := 0; err == nil && i < len(c.segs) && c.segs[i].Base < c.indexed; {
+	for i := 0; err == nil && i < len(c.segs) && c.segs[i].Base < c.filter.Indexed(); {
 		n := c.group(i)
 		err = c.rewrite(i, n)
 		i = n
@@ -51,14 +53,14 @@ func (c *cleaning) indexKeys() error {
 		}
 		full := false
 		err := c.each(s, c.from, c.next(i), func(b record.Batch, _ bool) (bool, error) {
-			more, err := c.index(b)
+			more, err := c.filter.Index(b)
 			full = !more
 			return more, err
 		})
 		if err != nil || full {
 			return err
 		}
-		c.indexed = c.next(i) // an earlier cleaning may have removed the last batches
+		c.filter.IndexedTo(c.next(i))
 	}
 	return nil
 }
@@ -102,7 +104,7 @@ func (c *cleaning) each(s *segment, from, end int64, f func(b record.Batch, last
 		if n := w.pos - paced; n >= int64(c.step) || !more || w.pos == size {
 			paced = w.pos
 			c.stats.Read += n
-			if err := c.rest(n); err != nil {
+			if err := c.throttle(n); err != nil {
 				return err
 			}
 		}
@@ -112,8 +114,8 @@ func (c *cleaning) each(s *segment, from, end int64, f func(b record.Batch, last
 	}
 }
 
-// rest lets others run after n bytes were read or written.
-func (c *cleaning) rest(n int64) error {
+// throttle lets others run after n bytes were read or written.
+func (c *cleaning) throttle(n int64) error {
 	if c.store.deleted() {
 		return errDropped
 	}
@@ -124,7 +126,7 @@ func (c *cleaning) rest(n int64) error {
 // group returns the end of the segments from i on that fit into one.
 func (c *cleaning) group(i int) (n int) {
 	size := c.segs[i].size
-	for n = i + 1; n < len(c.segs) && c.segs[n].Base < c.indexed && c.next(n)-c.segs[i].Base <= math.MaxInt32; n++ {
+	for n = i + 1; n < len(c.segs) && c.segs[n].Base < c.filter.Indexed() && c.next(n)-c.segs[i].Base <= math.MaxInt32; n++ {
 		if size += c.segs[n].size; size > c.o.SegmentBytes {
 			break
 		}
@@ -139,7 +141,7 @@ var errNoSpace = fmt.Errorf("%w: cleaning needs room for a copy of a segment", d
 // touched.
 func (c *cleaning) rewrite(i, n int) error {
 	old, until := c.segs[i:n], c.next(n-1)
-	last := n == len(c.segs) || c.segs[n].Base >= c.indexed
+	last := n == len(c.segs) || c.segs[n].Base >= c.filter.Indexed()
 	size := int64(0)
 	for _, s := range old {
 		size += s.size
@@ -154,10 +156,10 @@ func (c *cleaning) rewrite(i, n int) error {
 	} else if err := out.create(); err != nil {
 		return err
 	}
-	c.gone, c.purged, c.pinned = c.gone[:0], 0, c.compactor.pinned()
+	c.filter.BeginSegment(c.compactor.pinned())
 	for k, s := range old {
 		err := c.each(s, s.Base, c.next(i+k), func(b record.Batch, end bool) (bool, error) {
-			left, err := c.filter(b, last && end && k+1 == len(old))
+			left, err := c.filter.Apply(b, last && end && k+1 == len(old))
 			if err == nil {
 				err = out.add(b, left)
 			}
@@ -173,7 +175,8 @@ func (c *cleaning) rewrite(i, n int) error {
 	if err := out.finish(); err != nil {
 		return err
 	}
-	err := c.commit(old, out.with, c.cuts, c.gone, c.purged, max(c.indexed, until))
+	gone, purged := c.filter.Purged()
+	err := c.commit(old, out.with, c.cuts, gone, purged, max(c.filter.Indexed(), until))
 	if err != nil {
 		_ = c.dir.d.fs.Remove(out.name())
 	}
@@ -265,7 +268,7 @@ func (o *copyOf) write() error {
 	if err != nil {
 		return err
 	}
-	return o.c.rest(int64(n))
+	return o.c.throttle(int64(n))
 }
 
 // finish makes the file durable.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/compaction"
 	"github.com/klamm/klamm/internal/storage/commitlog/indexfile"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
@@ -145,9 +146,12 @@ func (l *Log) clean(ctx context.Context, c cleanable, memory cleanerMemory, pace
 	if err != nil {
 		return Cleaned{}, err
 	}
-	l.compactor.noteCleaned(w.indexed, w.now, c.cuts)
-	w.stats.From, w.stats.To, w.stats.Buffer, w.stats.Took = c.from, w.indexed, w.keys.used(), time.Since(began)
-	w.stats.RecordsBefore, w.stats.RecordsAfter = w.read, w.kept
+	l.compactor.noteCleaned(w.filter.Indexed(), w.now, c.cuts)
+
+	w.stats.From, w.stats.To = c.from, w.filter.Indexed()
+	w.stats.RecordsBefore, w.stats.RecordsAfter = w.filter.Records()
+	w.stats.Buffer = w.filter.MemoryUsed()
+	w.stats.Took = time.Since(began)
 	return w.stats, nil
 }
 
@@ -171,14 +175,23 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 		return nil, err
 	}
 
+	rules := compaction.Options{
+		Start:       c.segs[0].Base,
+		From:        c.from,
+		To:          c.to,
+		KeyBytes:    memory.keys,
+		LoadFactor:  memory.load,
+		Codecs:      l.codecs(),
+		BatchBytes:  record.OutputLimit(o.MaxMessageBytes),
+		Now:         l.Now().UnixMilli(),
+		RetentionMs: o.DeleteRetentionMs,
+		DeletedAt:   o.DeletedAt,
+		AwayMs:      o.AwayMs,
+	}
 	w := &cleaning{
 		cleanable: c,
-		compaction: compaction{
-			codecs: l.codecs(), limit: record.OutputLimit(o.MaxMessageBytes), now: l.Now().UnixMilli(),
-			retention: o.DeleteRetentionMs, first: c.from, indexed: c.from, keys: newOffsetMap(memory.keys, memory.load, c.to-c.from),
-			deletedAt: o.DeletedAt, away: o.AwayMs,
-			producers: lastBatches(known), aborted: byProducer(aborted), open: map[int64]bool{}, end: c.segs[0].Base,
-		},
+		filter:    compaction.NewFilter(rules, known, aborted),
+		now:       rules.Now,
 		store:     &l.store,
 		compactor: &l.compactor,
 		commit:    l.replaceCleaned,

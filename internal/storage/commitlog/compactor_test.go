@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/compaction"
 	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -225,7 +226,7 @@ func (c *compactor) clean(t testing.TB, keys int) {
 	if what.dirty == 0 {
 		return
 	}
-	done, err := c.l.clean(t.Context(), what, cleanerMemory{int64(keys) * slotSize, .9, 700}, noPace)
+	done, err := c.l.clean(t.Context(), what, cleanerMemory{int64(keys) * compaction.KeySize, .9, 700}, noPace)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
-	"maps"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -512,18 +511,17 @@ func (c *crasher) clean() error {
 	if err == nil {
 		err = w.indexKeys()
 	}
-	for i := 0; err == nil && i < len(w.segs) && w.segs[i].Base < w.indexed; {
+	for i := 0; err == nil && i < len(w.segs) && w.segs[i].Base < w.filter.Indexed(); {
 		n := w.group(i)
-		expect := w.compaction
-		expect.open = maps.Clone(w.open)
-		expect.builder, expect.pinned = record.Builder{}, c.l.compactor.pinned()
+		expect := w.filter.Clone()
+		expect.BeginSegment(c.l.compactor.pinned())
 
 		// The model has no batches before the log's start, but the segment does, and a marker stays for their transaction.
 		err = w.each(w.segs[i], w.segs[i].Base, w.next(i), func(b record.Batch, _ bool) (more bool, err error) {
 			if b.NextOffset() > c.m.start {
 				return false, nil
 			}
-			_, err = expect.filter(b, false)
+			_, err = expect.Apply(b, false)
 			return true, err
 		})
 		if err != nil {
@@ -535,8 +533,8 @@ func (c *crasher) clean() error {
 			if b.base < w.segs[i].Base || b.base >= w.next(n-1) {
 				continue
 			}
-			last := (n == len(w.segs) || w.segs[n].Base >= w.indexed) && (k+1 == len(c.m.batches) || c.m.batches[k+1].base >= w.next(n-1))
-			left, err := expect.filter(b.b, last)
+			last := (n == len(w.segs) || w.segs[n].Base >= w.filter.Indexed()) && (k+1 == len(c.m.batches) || c.m.batches[k+1].base >= w.next(n-1))
+			left, err := expect.Apply(b.b, last)
 			if err != nil {
 				return err
 			}
@@ -555,7 +553,7 @@ func (c *crasher) clean() error {
 	}
 	if err == nil {
 		c.l.store.st.Lock()
-		c.l.compactor.cleaned.to, c.l.compactor.cleaned.at = w.indexed, w.now
+		c.l.compactor.cleaned.to, c.l.compactor.cleaned.at = w.filter.Indexed(), w.now
 		c.l.store.st.Unlock()
 		if c.rng.IntN(2) == 0 {
 			err = c.d.checkpoints.write([]*Log{c.l})

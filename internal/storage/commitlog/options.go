@@ -118,6 +118,7 @@ type Options struct {
 const (
 	defaultSegmentBytes = 1 << 30
 	maxSegmentBytes     = layout.MaxSegmentBytes
+	maxHole             = layout.MaxHole
 	minIndexInterval    = layout.MinIndexInterval
 )
 

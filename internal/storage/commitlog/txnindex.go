@@ -45,15 +45,6 @@ func visitOverlapping(list []producer.Aborted, from, to int64, visit func(produc
 	return true
 }
 
-// byProducer returns a copy of aborted transactions, by producer id.
-func byProducer(list []producer.Aborted) map[int64][]producer.Aborted {
-	all := map[int64][]producer.Aborted{}
-	for _, t := range list {
-		all[t.Producer] = append(all[t.Producer], t)
-	}
-	return all
-}
-
 // coalesced returns a copy of ended transactions in which the oldest of very many have become one. That holds the last stable
 // offset back a little longer. Only a log that was read without knowing its high watermark has so many.
 func coalesced(ended []producer.Ended) []producer.Ended {

@@ -20,3 +20,6 @@ type Segment struct {
 
 // MinIndexInterval is the least distance between two entries of a segment's index, in bytes.
 const MinIndexInterval = 16 << 10
+
+// MaxHole is how many offsets may be missing between two batches. Indexes and followers count on less than 2^31.
+const MaxHole = math.MaxInt32 / 2

@@ -1,4 +1,4 @@
-package commitlog
+package compaction
 
 import "hash/maphash"
 
@@ -17,12 +17,13 @@ type slot struct {
 	next int64
 }
 
-const slotSize = 24
+// KeySize is the memory that one key takes, in bytes.
+const KeySize = 24
 
 // newOffsetMap returns a map for at most keys keys that uses at most size bytes. Only the part load of its slots is
 // used, because a full map is slow.
 func newOffsetMap(size int64, load float64, keys int64) *offsetMap {
-	slots := max(size/slotSize, 2)
+	slots := max(size/KeySize, 2)
 	if need := float64(keys)/load + 2; need < float64(slots) {
 		slots = int64(need)
 	}
