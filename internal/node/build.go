@@ -42,7 +42,10 @@ func (n *instance) build(ctx context.Context) (err error) {
 
 	addresses := &membership.Addresses{Config: e.cfg, Identity: e.identity, Cluster: e.cluster, Dial: e.host.Dial, Listening: net.server.Addr}
 	n.broker = membership.NewBroker(
-		membership.Member{Config: e.cfg, Identity: e.identity, Cluster: e.cluster, Discovery: net.discovery, Addresses: addresses, Logger: e.log},
+		membership.Member{
+			Config: e.cfg, Identity: e.identity, Cluster: e.cluster, Discovery: net.discovery, Addresses: addresses,
+			Logger: e.log, Memory: e.host.Memory,
+		},
 		membership.BrokerOptions{
 			Disk: e.host.Disk, Descriptors: e.host.Descriptors,
 			Dirs: n.dirs.data, MetadataDir: n.dirs.metadata, Replicas: data.replicas,

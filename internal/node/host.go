@@ -3,7 +3,9 @@ package node
 import (
 	"context"
 	"log/slog"
+	"math"
 	"net"
+	"runtime/debug"
 	"sync"
 	"syscall"
 	"time"
@@ -30,6 +32,8 @@ type Host struct {
 	Disk disk.FS
 	// Descriptors are the file descriptors that connections share with Disk's files; nil means no limit.
 	Descriptors *disk.Descriptors
+	// Memory is how many bytes the node may use. The controller gives it no more partitions than fit; 0 means no limit.
+	Memory int64
 	// Store replaces the store that the configuration describes, if tiered storage is enabled. It may be nil.
 	Store objectstore.Store
 	// Now is the machine's wall clock; nil means time.Now. Tests of several nodes in one process let their clocks differ.
@@ -56,7 +60,21 @@ type Interceptor interface {
 func OSHost() Host {
 	d := net.Dialer{Control: limitSilence, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: int(silence / time.Second)}}
 	fds := disk.NewDescriptors()
-	return Host{Listen: net.Listen, Dial: counted(fds, d.DialContext), Disk: fds.Disk(), Descriptors: fds}
+	return Host{Listen: net.Listen, Dial: counted(fds, d.DialContext), Disk: fds.Disk(), Descriptors: fds, Memory: usableMemory()}
+}
+
+// usableMemory returns how much memory this process may use, or 0 if that is unknown.
+func usableMemory() int64 {
+	total, _, err := disk.Memory()
+	if err != nil {
+		total = 0
+	}
+
+	// Go's limit is three quarters of the memory by default. With a lower one, the collector would never rest.
+	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64/2 && (total == 0 || limit < total/4*3) { // -1 only asks
+		return limit + limit/3
+	}
+	return total
 }
 
 // silence is how long the machine of another node may acknowledge nothing before the connection to it ends. TCP would wait

@@ -269,7 +269,7 @@ func (api *metadataAPI) autoCreate(ctx context.Context, c *rpc.Call, q *wire.Met
 	}
 	for _, t := range response.(*wire.CreateTopicsResponse).Topics {
 		e := code.Error(t.ErrorCode)
-		if _, owned := team.Owner(image, t.Name); owned && e == code.PolicyViolation {
+		if e == code.PolicyViolation { // the limit of a team or of the nodes' memory, so waiting would not help
 			refused[t.Name] = e
 		}
 		if e != code.None && e != code.TopicAlreadyExists && e != code.ThrottlingQuotaExceeded {

@@ -101,9 +101,10 @@ func Balance(orders []Order) Decision {
 		}
 
 		var recs []metadata.Record
+		room := newCapacity(img)
 		for i := range orders {
 			o := &orders[i]
-			r, err := o.decide(img, env)
+			r, err := o.decide(img, env, room)
 			o.Done, o.Refused = r != nil, err
 			if r != nil {
 				r.Tags = metadata.WithPlacer(r.Tags, metadata.PlacedByBalancer, env.Now)
@@ -114,7 +115,7 @@ func Balance(orders []Order) Decision {
 	}
 }
 
-func (o *Order) decide(img *metadata.Image, env *Env) (*wire.PartitionChangeRecord, error) {
+func (o *Order) decide(img *metadata.Image, env *Env, room *capacity) (*wire.PartitionChangeRecord, error) {
 	t := img.TopicByID(o.Topic)
 	if t == nil || t.Partitions[o.Partition].PartitionEpoch != o.PartitionEpoch {
 		return nil, nil
@@ -129,7 +130,7 @@ func (o *Order) decide(img *metadata.Image, env *Env) (*wire.PartitionChangeReco
 			return nil, nil
 		}
 	}
-	return reassign(img, env, t, o.Partition, o.Replicas, true)
+	return reassign(img, env, room, t, o.Partition, o.Replicas, true)
 }
 
 // placedByClient returns the tagged fields of a record in which a client places a partition, so that the balancer respects that.

@@ -127,6 +127,7 @@ func (c *creation) restore(t *wire.CreateTopicsRequestCreatableTopic, from strin
 	id := c.unusedID()
 	recs := []metadata.Record{metadata.RestoredTopic(t.Name, id, old.From(epoch, c.env.Now.UnixMilli()))}
 	recs = append(recs, metadata.ConfigRecords(metadata.ConfigResource{Type: metadata.TopicResource, Name: t.Name}, configs)...)
+	parts := make([]wire.PartitionRecord, len(old.Partitions))
 	for n := range old.Partitions {
 		p, err := c.restorePartition(old, n)
 		if err != nil {
@@ -136,10 +137,12 @@ func (c *creation) restore(t *wire.CreateTopicsRequestCreatableTopic, from strin
 
 		was := &old.Partitions[n] // some of its brokers may have been removed since
 		noteWanted(c.img, p, max(int(was.Wanted), len(was.Replicas)-max(len(was.Adding), len(was.Removing))))
-		recs = append(recs, p)
+		parts[n] = *p
+		recs = append(recs, &parts[n])
 	}
 	recs = append(recs, inheritTiers(c.img, old, id)...)
-	if err := c.teams.restore(t.Name, id, old, c.quota.take); err != nil {
+	admit := func() error { return c.teams.restore(t.Name, id, old, c.quota.take) }
+	if err := c.capacity.addPartitions(t.Name, parts, admit); err != nil {
 		return err
 	}
 	c.restored = append(c.restored, old.ID)

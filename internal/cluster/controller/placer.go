@@ -10,7 +10,7 @@ import (
 
 // placer chooses the brokers of new partitions. The leaders of a topic are spread evenly, and so are its replicas, each in
 // another rack as far as possible. Among equals, the broker with the least in the whole cluster wins. Fenced brokers get
-// replicas only if there are too few others.
+// replicas only if there are too few others. A broker without memory for more is chosen last, and capacity then refuses it.
 type placer struct {
 	takers   []taker // in random order
 	brokers  int
@@ -24,6 +24,7 @@ type taker struct {
 	fenced             bool
 	leads, holds       int
 	allLeads, allHolds int
+	maxHolds           int  // by its memory
 	near               int  // replicas of the partition at hand that are in the same rack
 	taken              bool // has one of them
 	heir               int  // where the search for the second replica of the next partition that it leads begins
@@ -42,7 +43,7 @@ func newPlacer(img *metadata.Image, r *rand.Rand) *placer {
 			rack = len(racks)
 			racks[rackOf(b)] = rack
 		}
-		p.takers = append(p.takers, taker{id: b.ID, rack: rack, fenced: !b.Active()})
+		p.takers = append(p.takers, taker{id: b.ID, rack: rack, fenced: !b.Active(), maxHolds: fitting(img, b.ID, bytesPerReplica)})
 		if b.Active() {
 			p.unfenced++
 		}
@@ -154,6 +155,8 @@ func (p *placer) place(to []int32, factor int16) []int32 {
 // before reports whether t should get a replica rather than o.
 func (t *taker) before(o *taker, leader bool) bool {
 	switch {
+	case t.full() != o.full():
+		return o.full()
 	case t.fenced != o.fenced:
 		return o.fenced
 	case !leader && t.near != o.near:
@@ -167,3 +170,5 @@ func (t *taker) before(o *taker, leader bool) bool {
 	}
 	return t.allHolds < o.allHolds
 }
+
+func (t *taker) full() bool { return t.allHolds >= t.maxHolds }

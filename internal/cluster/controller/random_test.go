@@ -62,6 +62,8 @@ type cluster struct {
 	cordoned      []wire.UUID
 	reporting     bool // brokers register with metadata.ReportsFeature
 	storeless     bool // and without tiering.StoreFeature
+
+	features []wire.BrokerRegistrationRequestFeature // further ones that they register with
 }
 
 func newCluster(t testing.TB, seed uint64) *cluster {
@@ -151,6 +153,7 @@ func (c *cluster) register(id int32, incarnation byte, previous int64, serving b
 		store := wire.BrokerRegistrationRequestFeature{Name: tiering.StoreFeature, MaxSupportedVersion: 1}
 		req.Features = append(req.Features, store)
 	}
+	req.Features = append(req.Features, c.features...)
 	if serving {
 		Serving(req)
 	}

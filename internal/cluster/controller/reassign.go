@@ -21,7 +21,7 @@ func alterPartitionReassignments(req *wire.AlterPartitionReassignmentsRequest) D
 			topic string
 			n     int32
 		}
-		seen := map[partition]bool{}
+		seen, room := map[partition]bool{}, newCapacity(img)
 		for _, rt := range req.Topics {
 			t := img.Topic(rt.Name)
 			result := wire.AlterPartitionReassignmentsResponseReassignableTopicResponse{Name: rt.Name, Partitions: []wire.AlterPartitionReassignmentsResponseReassignablePartitionResponse{}}
@@ -39,7 +39,7 @@ func alterPartitionReassignments(req *wire.AlterPartitionReassignmentsRequest) D
 				case rp.Replicas == nil:
 					r, err = cancelReassignment(img, env, t, rp.PartitionIndex)
 				default:
-					r, err = reassign(img, env, t, rp.PartitionIndex, rp.Replicas, req.AllowReplicationFactorChange)
+					r, err = reassign(img, env, room, t, rp.PartitionIndex, rp.Replicas, req.AllowReplicationFactorChange)
 				}
 				seen[key] = true
 				if r != nil {
@@ -57,7 +57,9 @@ func alterPartitionReassignments(req *wire.AlterPartitionReassignmentsRequest) D
 }
 
 // reassign begins to move a partition to the brokers in target, the first of which will lead it.
-func reassign(img *metadata.Image, env *Env, t *metadata.Topic, n int32, target []int32, newFactor bool) (*wire.PartitionChangeRecord, error) {
+func reassign(
+	img *metadata.Image, env *Env, room *capacity, t *metadata.Topic, n int32, target []int32, newFactor bool,
+) (*wire.PartitionChangeRecord, error) {
 	p := t.Partitions[n]
 	base := without(p.Replicas, p.Adding)
 	if err := checkTarget(img, p, t.Name, n, target); err != nil {
@@ -67,6 +69,9 @@ func reassign(img *metadata.Image, env *Env, t *metadata.Topic, n int32, target 
 		return nil, code.Errorf(code.InvalidReplicationFactor, "Partition %s-%d has %d replica(s), and the request gives it %d but does not allow another replication factor.", t.Name, n, len(base), len(target))
 	}
 	if err := checkTeamReplicas(img, t.Name, len(base), len(target)); err != nil {
+		return nil, err
+	}
+	if err := room.addReplicas(t.Name, without(target, p.Replicas)); err != nil {
 		return nil, err
 	}
 	c := newChange(img, env, t.ID, n, p, env.minISR(img, t.Name))

@@ -58,7 +58,7 @@ func (b *backupChange) beginJob(asked *points.NewJob, broker int32, brokerEpoch 
 
 	c := &creation{
 		img: img, env: b.env, quota: b.env.mutation(img, Asker{}, 0), teams: newTeamGrowth(img, b.env),
-		left: math.MaxInt32, folded: map[string]string{}, placer: newPlacer(img, b.env.Rand),
+		left: math.MaxInt32, folded: map[string]string{}, placer: newPlacer(img, b.env.Rand), capacity: newCapacity(img),
 	}
 	for i := range asked.Topics {
 		first := len(c.recs)
@@ -257,7 +257,7 @@ func (b *backupChange) createAsItWas(c *creation, t *points.Topic) (wire.UUID, e
 }
 
 // createUnchecked creates a topic that was valid in its cluster, so that limits and defaults which have changed since must
-// not refuse it.
+// not refuse it. Only the nodes' memory can.
 func (b *backupChange) createUnchecked(c *creation, t *points.Topic, id wire.UUID) (wire.UUID, error) {
 	if err := ValidateTopicName(t.Name); err != nil {
 		return id, err
@@ -268,8 +268,14 @@ func (b *backupChange) createUnchecked(c *creation, t *points.Topic, id wire.UUI
 		}
 	}
 
+	if err := c.capacity.checkCount(t.Name, int(t.Partitions)); err != nil {
+		return id, err
+	}
 	parts, err := place(b.img, c.placer, id, 0, int(t.Partitions), t.ReplicationFactor)
 	if err != nil {
+		return id, err
+	}
+	if err := c.capacity.addPartitions(t.Name, parts, func() error { return nil }); err != nil {
 		return id, err
 	}
 

@@ -44,7 +44,7 @@ func ValidateTopicName(name string) error {
 func createTopics(req *wire.CreateTopicsRequest, by Asker) Decision {
 	return func(img *metadata.Image, env *Env) ([]metadata.Record, wire.Message, error) {
 		c := &creation{img: img, env: env, quota: env.mutation(img, by, 6), left: env.Defaults.MaxPartitionsPerRequest, folded: map[string]string{}}
-		c.teams = newTeamGrowth(img, env)
+		c.teams, c.capacity = newTeamGrowth(img, env), newCapacity(img)
 		resp := &wire.CreateTopicsResponse{}
 		asked := map[string]int{}
 		for i := range req.Topics {
@@ -82,13 +82,14 @@ func createTopics(req *wire.CreateTopicsRequest, by Asker) Decision {
 
 // creation is the state of one CreateTopics decision.
 type creation struct {
-	img    *metadata.Image
-	env    *Env
-	recs   []metadata.Record
-	quota  *mutation
-	teams  *teamGrowth
-	left   int // partitions that may still be created
-	placer *placer
+	img      *metadata.Image
+	env      *Env
+	recs     []metadata.Record
+	quota    *mutation
+	teams    *teamGrowth
+	capacity *capacity
+	left     int // partitions that may still be created
+	placer   *placer
 	// folded has the names of topics that contain '.' or '_'. The keys have '.' instead of '_'.
 	folded   map[string]string
 	listed   bool        // folded holds the topics of the image
@@ -144,7 +145,9 @@ func (c *creation) create(t *wire.CreateTopicsRequestCreatableTopic, result *wir
 	id := c.unusedID()
 	parts, err := c.partitions(t, id, values)
 	if err == nil {
-		err = c.teams.add(t.Name, len(parts), int64(len(parts[0].Replicas)), c.quota.take)
+		err = c.capacity.addPartitions(t.Name, parts, func() error {
+			return c.teams.add(t.Name, len(parts), int64(len(parts[0].Replicas)), c.quota.take)
+		})
 	}
 	if err != nil {
 		return err
@@ -219,6 +222,9 @@ func (c *creation) partitions(
 	}
 	if int(n) > c.left {
 		return nil, tooMany(t.Name, c.env)
+	}
+	if err := c.capacity.checkCount(t.Name, int(n)); err != nil {
+		return nil, err
 	}
 	if c.placer == nil {
 		c.placer = newPlacer(c.img, c.env.Rand)
@@ -310,6 +316,9 @@ func (c *creation) assigned(t *wire.CreateTopicsRequestCreatableTopic, id wire.U
 		return nil, code.Errorf(code.InvalidRequest, "Topic '%s' has a manual partition assignment, so its number of partitions must be -1 and not %d.", t.Name, t.NumPartitions)
 	case len(t.Assignments) > c.left:
 		return nil, tooMany(t.Name, c.env)
+	}
+	if err := c.capacity.checkCount(t.Name, len(t.Assignments)); err != nil {
+		return nil, err
 	}
 	sorted := slices.Clone(t.Assignments)
 	slices.SortStableFunc(sorted, func(a, b wire.CreateTopicsRequestCreatableReplicaAssignment) int {
@@ -520,7 +529,7 @@ func createPartitions(req *wire.CreatePartitionsRequest, by Asker) Decision {
 			asked[req.Topics[i].Name]++
 		}
 		left := env.Defaults.MaxPartitionsPerRequest
-		placer, teams := newPlacer(img, env.Rand), newTeamGrowth(img, env)
+		placer, teams, room := newPlacer(img, env.Rand), newTeamGrowth(img, env), newCapacity(img)
 		for i := range req.Topics {
 			t := &req.Topics[i]
 			n := asked[t.Name]
@@ -533,10 +542,12 @@ func createPartitions(req *wire.CreatePartitionsRequest, by Asker) Decision {
 				asked[t.Name] = 0
 				err = code.Errorf(code.InvalidRequest, "Duplicate topic name '%s'; name each topic once.", t.Name)
 			} else {
-				parts, err = morePartitions(img, env, placer, t, left)
+				parts, err = morePartitions(img, env, placer, room, t, left)
 			}
 			if err == nil {
-				err = teams.add(t.Name, len(parts), int64(len(parts[0].Replicas)), quota.take)
+				err = room.addPartitions(t.Name, parts, func() error {
+					return teams.add(t.Name, len(parts), int64(len(parts[0].Replicas)), quota.take)
+				})
 			}
 			if err != nil {
 				parts = nil
@@ -556,7 +567,9 @@ func createPartitions(req *wire.CreatePartitionsRequest, by Asker) Decision {
 	}
 }
 
-func morePartitions(img *metadata.Image, env *Env, p *placer, t *wire.CreatePartitionsRequestCreatePartitionsTopic, left int) ([]wire.PartitionRecord, error) {
+func morePartitions(
+	img *metadata.Image, env *Env, p *placer, room *capacity, t *wire.CreatePartitionsRequestCreatePartitionsTopic, left int,
+) ([]wire.PartitionRecord, error) {
 	topic := img.Topic(t.Name)
 	if topic == nil {
 		return nil, code.Errorf(code.UnknownTopicOrPartition, "Topic '%s' does not exist.", t.Name)
@@ -571,6 +584,9 @@ func morePartitions(img *metadata.Image, env *Env, p *placer, t *wire.CreatePart
 		return nil, code.Errorf(code.InvalidReplicaAssignment, "Topic '%s' would get %d more partition(s) and %d assignment(s) are given; give one for each new partition.", t.Name, want-have, len(t.Assignments))
 	case want-have > left:
 		return nil, tooMany(t.Name, env)
+	}
+	if err := room.checkCount(t.Name, want-have); err != nil {
+		return nil, err
 	}
 	if err := checkDelayPartitions(img, t.Name, want); err != nil {
 		return nil, err

@@ -139,6 +139,7 @@ func grow(img *metadata.Image, env *Env, t *metadata.Topic, ready map[int32]bool
 		}
 		leads[p.Replicas[0]]++
 	}
+	room := newCapacity(img)
 	for n, p := range t.Partitions {
 		if len(p.Replicas) >= min(safeReplicas, len(takers)) || len(p.Adding)+len(p.Removing) > 0 || p.Leader == metadata.NoLeader {
 			continue
@@ -162,7 +163,7 @@ func grow(img *metadata.Image, env *Env, t *metadata.Topic, ready map[int32]bool
 			leads[target[first]]++
 			target[0], target[first] = target[first], target[0]
 		}
-		if r, err := reassign(img, env, t, int32(n), target, true); err == nil && r != nil {
+		if r, err := reassign(img, env, room, t, int32(n), target, true); err == nil && r != nil {
 			recs = append(recs, r)
 		}
 	}

@@ -168,6 +168,10 @@ func (b *Broker) tryRegister(ctx context.Context) error {
 	req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{Name: metadata.ReportsFeature, MaxSupportedVersion: 1})
 	req.Features = append(req.Features,
 		wire.BrokerRegistrationRequestFeature{Name: metadata.SlowDisksFeature, MaxSupportedVersion: 1})
+	if level := metadata.MemoryLevel(b.Memory); level > 0 {
+		req.Features = append(req.Features,
+			wire.BrokerRegistrationRequestFeature{Name: metadata.MemoryFeature, MaxSupportedVersion: level})
+	}
 	if b.HasStore {
 		store := wire.BrokerRegistrationRequestFeature{Name: tiering.StoreFeature, MaxSupportedVersion: tiering.StoreLevel}
 		if b.storeDiffers.Load() {

@@ -22,6 +22,8 @@ type Member struct {
 	Discovery *Discovery
 	Addresses *Addresses
 	Logger    *slog.Logger
+	// Memory is how many bytes the node may use, or 0 if that is unknown.
+	Memory int64
 }
 
 // RegisterController tells the other nodes where they reach this controller (KIP-919), as soon as there are any. It returns an
@@ -54,6 +56,10 @@ func (m Member) RegisterController(ctx context.Context) error {
 	req.Features = append(req.Features, wire.ControllerRegistrationRequestFeature{Name: metadata.ReportsFeature, MaxSupportedVersion: 1})
 	req.Features = append(req.Features,
 		wire.ControllerRegistrationRequestFeature{Name: metadata.SlowDisksFeature, MaxSupportedVersion: 1})
+	if level := metadata.MemoryLevel(m.Memory); level > 0 {
+		req.Features = append(req.Features,
+			wire.ControllerRegistrationRequestFeature{Name: metadata.MemoryFeature, MaxSupportedVersion: level})
+	}
 	for ctx.Err() == nil {
 		response, err := m.Cluster.Ask(ctx, req)
 		if err == nil {

@@ -58,6 +58,8 @@ type Node struct {
 	Config []string
 	// Dial, if it is not nil, connects the node to others from its next start on. connect is how it is done otherwise.
 	Dial func(ctx context.Context, addr string, connect func() (net.Conn, error)) (net.Conn, error)
+	// Memory is how many bytes of memory the node claims to have from its next start on; 0 means unknown.
+	Memory int64
 	// Log has everything that the node has logged, over all of its lives.
 	Log *Log
 	// Metrics has the metrics of its current life.
@@ -174,6 +176,7 @@ func (n *Node) Start() error {
 	n.config = cfg
 	n.machine, n.Metrics = n.c.net.machine(), prometheus.NewRegistry()
 	host := node.Host{Listen: n.machine.listen, Dial: n.machine.dial, Disk: n.Disk, Now: n.clock.Now, Store: n.c.Store}
+	host.Memory = n.Memory
 	if dial, machine := n.Dial, n.machine; dial != nil {
 		host.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return dial(ctx, addr, func() (net.Conn, error) { return machine.dial(ctx, network, addr) })
