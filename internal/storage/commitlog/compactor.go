@@ -204,7 +204,7 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 
 	l.store.st.Lock()
 	defer l.store.st.Unlock()
-	if i := slices.IndexFunc(l.store.damage, func(d *Damage) bool { return slices.Contains(c.segs, d.seg) }); i >= 0 {
+	if i := slices.IndexFunc(l.store.damage, func(d *Damage) bool { return d.From < c.to || slices.Contains(c.segs, d.seg) }); i >= 0 {
 		return nil, l.store.damage[i]
 	}
 	return w, nil

@@ -193,7 +193,7 @@ func (w *walker) belongs() (bool, error) {
 	v := walker{f: w.f, pool: w.pool, pos: w.pos, at: w.pos, off: w.off, end: w.end, step: 4 << 10, last: -1, facts: w.facts}
 	defer v.close()
 
-	stop, _, indexed := w.facts.nextIndexed(w.pos)
+	stop, offset, indexed := w.facts.nextIndexed(w.pos)
 	if !indexed || stop > w.pos+reach {
 		stop, indexed = w.pos+reach, false
 	}
@@ -211,7 +211,7 @@ func (w *walker) belongs() (bool, error) {
 		}
 		v.next(b)
 	}
-	return !indexed || v.pos == stop || v.pos == w.end, nil
+	return !indexed || v.off <= offset && (v.pos == stop || v.pos == w.end), nil
 }
 
 // report adds damage to the list, and logs it if it is new.
@@ -311,4 +311,23 @@ func (w *walker) interrupted(written int64) (bool, error) {
 		sum = framing.UpdateChecksum(sum, []byte{0})
 	}
 	return true, nil
+}
+
+// DamagedEnd returns the damage that recovery has found at the log's end, or nil. Only a guess says where such a log ends, and in
+// which leader epoch.
+func (l *Log) DamagedEnd() *Damage {
+	if l.store.held.Load() == nil {
+		return nil
+	}
+
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
+
+	var first *Damage
+	for _, d := range slices.Backward(l.store.damage) {
+		if d.tail && (d.To >= l.store.end || first != nil && d.To >= first.From) {
+			first = d
+		}
+	}
+	return first
 }

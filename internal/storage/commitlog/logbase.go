@@ -92,7 +92,7 @@ func (lb *logBase) lost(name string, err error) error {
 // where it should not, this log goes offline. Anything else stops the directory.
 func (lb *logBase) wrote(err error) error {
 	switch {
-	case code.Of(err) == code.CorruptMessage: // the last segment is missing, and the next append begins a new one
+	case code.Of(err) == code.CorruptMessage: // the last segment is missing
 		return code.Errorf(code.KafkaStorageError, "%v", err)
 	case lb.Failed() != nil:
 		return storageError(err)

@@ -19,6 +19,9 @@ type segmentState struct {
 	eps    leaderepoch.History
 	damage []*Damage // by offset; replaced, never changed
 
+	// replaySkipped says that the producers' state was built again without some batches that were damaged since recovery.
+	replaySkipped bool
+
 	made    bool // the directory exists
 	durable bool // the directory's name is durable
 	stale   bool // the journal is behind
@@ -69,11 +72,8 @@ func (ls *logState) restore(u *journal.Unit, prod *producer.Table, dir partition
 func (ls *segmentState) replaceDamage(list []*Damage) {
 	ls.damage = list
 	for _, d := range list {
-		for i, s := range slices.Backward(ls.segs) {
-			if s.Base <= d.From {
-				ls.segs[i].full = ls.segs[i].full || d.tail
-				break
-			}
+		if i := ls.segs.search(d.From); i >= 0 && d.tail {
+			ls.segs[i].full.Store(true)
 		}
 	}
 }
@@ -82,7 +82,7 @@ func (ls *segmentState) replaceDamage(list []*Damage) {
 func (ls *segmentState) insertDamage(d *Damage) bool {
 	at := len(ls.damage)
 	for i, k := range slices.Backward(ls.damage) {
-		if k.seg == d.seg && k.Position == d.Position {
+		if k.seg == d.seg && k.Position == d.Position && (d.seg != nil || k.From == d.From) {
 			return false
 		}
 		if k.From >= d.From {

@@ -20,22 +20,27 @@ type origin struct {
 	pos, offset int64
 }
 
-// origins yields the snapshots at or before offset to, latest first. The last one is at the log's first segment, and
-// has only the seed. mu is held.
+// origins yields the log's snapshots at or before offset to, latest first. mu is held.
 func (l *Log) origins(to int64) iter.Seq2[origin, error] {
-	return func(yield func(origin, error) bool) {
-		segs := l.store.segs
-		noted, isNoted := l.journalOrigin(to)
+	if noted, ok := l.journalOrigin(to); ok {
+		return l.store.origins(l.store.segs, to, &noted)
+	}
+	return l.store.origins(l.store.segs, to, nil)
+}
 
+// origins yields the snapshots of segs at or before offset to, latest first. noted is the journal's, or nil. The last one is at
+// the first segment, and has only the seed.
+func (ss *segmentStore) origins(segs segmentList, to int64, noted *origin) iter.Seq2[origin, error] {
+	return func(yield func(origin, error) bool) {
 		for i := segs.search(to); i >= 0; i-- {
-			if isNoted && noted.segment == i && !yield(noted, nil) {
+			if noted != nil && noted.segment == i && !yield(*noted, nil) {
 				return
 			}
 			if i == 0 {
 				break
 			}
 
-			snap, err := l.store.readSnapshot(segs[i-1], segs[i].Base)
+			snap, err := ss.readSnapshot(segs[i-1], segs[i].Base)
 			if err != nil {
 				yield(origin{}, err)
 				return
@@ -45,7 +50,7 @@ func (l *Log) origins(to int64) iter.Seq2[origin, error] {
 			}
 		}
 
-		seed, err := l.dir().loadSeed(segs[0].Base)
+		seed, err := ss.dir().loadSeed(segs[0].Base)
 		yield(origin{Snapshot: summaryfile.Snapshot{Producers: seed}, offset: segs[0].Base}, err)
 	}
 }
@@ -127,27 +132,31 @@ func (l *Log) replayProducers(to int64, ids map[int64]bool) (*producer.Table, er
 
 // rebuildProducers returns the whole state at offset to, from the latest snapshot whose files are intact. mu is held.
 func (l *Log) rebuildProducers(to int64) (*producer.Table, error) {
+	s, from, err := l.restoreProducers(l.origins(to))
+	if err != nil {
+		return nil, err
+	}
+
+	return s, l.replayFrom(from, to, func(b record.Batch, appended int64) error {
+		err := s.Replay(l.dir().idleFiles(), b, appended)
+		s.TakeEnded() // the log has them
+		return err
+	})
+}
+
+// restoreProducers returns the first of some origins whose files are intact, and the state there. mu is held.
+func (l *Log) restoreProducers(origins iter.Seq2[origin, error]) (*producer.Table, origin, error) {
 	good := map[int64]int64{} // of damaged files: the size up to which references may be right
-	for from, err := range l.origins(to) {
+	for from, err := range origins {
 		if err != nil {
-			return nil, l.readError(err)
+			return nil, from, l.readError(err)
 		}
 
 		s := new(producer.Table)
 		s.Restore(from.Producers, from.Idle)
-		intact, err := s.CheckIdle(l.dir().idleFiles(), l.expiryTime(), good)
-		if err != nil {
-			return nil, err
+		if intact, err := s.CheckIdle(l.dir().idleFiles(), l.expiryTime(), good); intact || err != nil {
+			return s, from, err
 		}
-		if !intact {
-			continue
-		}
-
-		return s, l.replayFrom(from, to, func(b record.Batch, appended int64) error {
-			err := s.Replay(l.dir().idleFiles(), b, appended)
-			s.TakeEnded() // the log has them
-			return err
-		})
 	}
 	panic("commitlog: a log has no origin without files")
 }
@@ -192,7 +201,13 @@ type visitor func(b record.Batch, appended int64) error
 
 // replayFrom calls visit for the batches from an origin up to offset to, and skips damage. mu is held.
 func (l *Log) replayFrom(from origin, to int64, visit visitor) error {
-	return l.store.replay(l.store.segs[from.segment:], from, to, iosched.Foreground, visit, func(*Damage) error { return nil })
+	return l.store.replay(l.store.segs[from.segment:], from, to, iosched.Foreground, visit, func(*Damage) error {
+		l.store.st.Lock()
+		defer l.store.st.Unlock()
+
+		l.store.replaySkipped = true
+		return nil
+	})
 }
 
 // replay calls visit for the batches of segs from a place in the first one up to offset to. Damage is skipped, unless damaged

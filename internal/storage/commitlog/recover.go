@@ -36,6 +36,8 @@ type recovery struct {
 
 	known   []layout.Segment // the segments in the journal
 	durable int64            // the offset below which everything was synced before the crash
+	// knownFacts is what the journal says about the batches in known, even if it no longer describes the log as a whole.
+	knownFacts segmentFacts
 
 	reread      bool  // summaries do not count
 	unadoptable int64 // the segments before this offset have been looked at for summaries
@@ -86,11 +88,13 @@ func (r *recovery) run(u, recent *journal.Unit) error {
 	r.committed = u.HighWatermark
 	if known {
 		r.known, r.durable = u.Segments, u.Point // a later start does not say that the records before it were synced
+		r.knownFacts = segmentFacts{end: u.Point, lastEnd: -1, epochs: u.Epochs}
 		for _, f := range have.segments {
 			switch {
 			case f.Gen <= u.Gen:
-			case f.Until > 0: // written by a cleaner, and durable; a truncation may have come before
-				r.durable = max(start, f.Until)
+			case f.Until > 0:
+				// A cleaner or a repair has written it, and it is durable. If a truncation came before, the next file says so.
+				r.durable = max(r.durable, start, f.Until)
 			default: // a truncation may have begun it, and the records from there on are others
 				r.durable, r.committed = min(r.durable, f.Base), min(r.committed, f.Base)
 			}
@@ -271,7 +275,8 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 	if n := len(r.state.segs); n > 0 && r.state.segs[n-1].SegmentID == file.SegmentID {
 		s = r.state.segs[n-1]
 	} else {
-		if n > 0 && min(r.state.segs[n-1].Until, file.Base) > r.state.end { // a cleaner has removed the last batches
+		if n > 0 && min(r.state.segs[n-1].Until, file.Base) > r.state.end && !r.shortened(r.state.segs[n-1]) {
+			// A cleaner has removed the last batches.
 			r.state.end = min(r.state.segs[n-1].Until, file.Base)
 			r.state.cleaned.purges.purged(r.state.end)
 		}
@@ -310,7 +315,7 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 	if file.Until > 0 { // a cleaner may have removed its last batches
 		ends = -1
 	}
-	epoch := r.state.eps.Last()
+	epoch, knownSize := r.state.eps.Last(), r.knownSize(s)
 	now := r.dir.d.opt.Now().UnixMilli()
 	for !newer || w.off < next { // the rest was truncated
 		b, err := w.batch()
@@ -319,6 +324,9 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 		}
 		if err == nil {
 			err = r.fits(b, epoch, w, ends)
+		}
+		if err == nil && w.pos < knownSize { // the last batch of a segment has no neighbor that could contradict it
+			err = r.knownFacts.allow(b)
 		}
 		if err != nil {
 			if !isBad(err) {
@@ -356,6 +364,21 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 		r.state.end = w.off
 	}
 	return nil, nil
+}
+
+// shortened reports whether a segment that a cleaner has written has lost its last batches since. It has no prepared space,
+// so zeros at its end were batches too.
+func (r *recovery) shortened(s *segment) bool {
+	return s.alloc > s.size || r.knownSize(s) > s.size
+}
+
+// knownSize returns the size that the journal has for a segment, or 0.
+func (r *recovery) knownSize(s *segment) int64 {
+	i, found := slices.BinarySearchFunc(r.known, s.Base, func(k layout.Segment, base int64) int { return cmp.Compare(k.Base, base) })
+	if !found || r.known[i].SegmentID != s.SegmentID {
+		return 0
+	}
+	return r.known[i].Size
 }
 
 // missing notes that the records from the log's end up to offset to are missing. The log
@@ -412,6 +435,8 @@ func (r *recovery) judge(s *segment, w *walker, written, next int64, reason erro
 		d.To = b.BaseOffset()
 	case next >= 0:
 		w.pos, d.To = written, next
+	case written <= r.knownSize(s) && r.durable > d.From: // nothing was written after what the journal knows
+		w.pos, d.To = written, r.durable
 	default:
 		w.pos = d.Position
 		if torn, err := w.interrupted(written); err != nil || torn && w.off >= r.durable {

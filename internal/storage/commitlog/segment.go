@@ -34,6 +34,8 @@ type segment struct {
 	trimmed, trimmedTo int64
 
 	fresh freshBytes
+	// full means that it is not appended to, because a copy may replace it (damage), or by its name (cleaned).
+	full atomic.Bool
 
 	// index has no gaps, reaches to the end of the segment, and is only appended to or replaced.
 	index     []indexfile.Entry
@@ -45,13 +47,10 @@ type segment struct {
 	abortedLoaded bool
 	summary       summaryState
 
-	closed atomic.Bool // is not appended to, because its file is missing
-
 	h         *handle
 	jitter    int64 // ms to subtract from segment.ms
 	indexed   bool  // index is complete; otherwise it may begin later
 	evicted   bool  // the IndexCache had no room for it
-	full      bool  // not appended to, because a copy may replace it (damage), or by its name (cleaned)
 	dirSynced bool  // the file's name is durable
 }
 
@@ -77,7 +76,9 @@ func (h *handle) release() {
 }
 
 func newSegment(id layout.SegmentID) *segment {
-	return &segment{SegmentID: id, full: id.Until > 0, greatest: stamp{-1, -1}, firstTime: -1}
+	s := &segment{SegmentID: id, greatest: stamp{-1, -1}, firstTime: -1}
+	s.full.Store(id.Until > 0)
+	return s
 }
 
 // newEmptySegment returns a segment that is about to be written or read from its first byte.

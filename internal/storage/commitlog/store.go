@@ -147,7 +147,7 @@ func (ss *segmentStore) acquire(s *segment) (*handle, error) {
 }
 
 // unopened handles a segment whose file cannot be opened. In a sealed segment this is damage, and the rest of the log can
-// still be used. So it is if the last segment is missing, and the next append begins a new one.
+// still be used. So it is if the last segment is missing, but then the log refuses appends until it is repaired.
 func (ss *segmentStore) unopened(s *segment, err error) error {
 	missing := false
 	if errors.Is(err, fs.ErrNotExist) {
@@ -161,6 +161,7 @@ func (ss *segmentStore) unopened(s *segment, err error) error {
 	var d *Damage
 	if i >= 0 && (i+1 < len(ss.segs) || missing && s.size > 0) {
 		d = &Damage{From: s.Base, To: ss.segs.endOf(i, ss.end), Path: ss.path(s.LogName()), reason: err, seg: s}
+		d.tail = i+1 == len(ss.segs)
 	}
 	ss.st.Unlock()
 
@@ -176,7 +177,6 @@ func (ss *segmentStore) unopened(s *segment, err error) error {
 		return err
 	}
 
-	s.closed.Store(true)
 	ss.report(d)
 	return d
 }
@@ -202,6 +202,10 @@ type boundary struct {
 
 // boundary returns the boundary after the last batch of s that ends before offset to. The log's mu is held.
 func (ss *segmentStore) boundary(s *segment, to int64) (boundary, error) {
+	if to <= s.Base { // its file may be missing
+		return boundary{at: s.Base, first: to, greatest: stamp{-1, -1}}, nil
+	}
+
 	h, err := ss.acquire(s)
 	if err != nil {
 		return boundary{}, err

@@ -49,6 +49,18 @@ func (f *segmentFacts) nextIndexed(pos int64) (at, offset int64, ok bool) {
 	return int64(later[0].Pos), f.base + int64(later[0].Rel), true
 }
 
+// allow returns an error if the segment cannot have a batch with the offsets and the epoch of b.
+func (f *segmentFacts) allow(b record.Batch) error {
+	if b.NextOffset() > f.end {
+		return fmt.Errorf("%w: offset %d, and the segment ends at %d", errBad, b.LastOffset(), f.end)
+	}
+
+	if want := f.epochs.At(b.LastOffset()); want >= 0 && b.LeaderEpoch() != want {
+		return fmt.Errorf("%w: leader epoch %d, and %d was expected", errBad, b.LeaderEpoch(), want)
+	}
+	return nil
+}
+
 // check returns what is wrong with the complete batch b at the walker's position.
 func (w *walker) check(b record.Batch) error {
 	if err := b.Check(); err != nil {
@@ -64,20 +76,13 @@ func (w *walker) checkHeader(b record.Batch) error {
 	}
 
 	// Misplaced batches agree with each other, and would pass for the records after a gap.
-	end := w.facts.end
 	if b.BaseOffset() != w.off {
-		if _, offset, ok := w.facts.nextIndexed(w.pos); ok {
-			end = offset
+		if _, offset, ok := w.facts.nextIndexed(w.pos); ok && b.NextOffset() > offset {
+			return outOfOrder(b, w.off)
 		}
 	}
-	if b.NextOffset() > end {
-		return outOfOrder(b, w.off)
-	}
 
-	if want := w.facts.epochs.At(b.LastOffset()); want >= 0 && b.LeaderEpoch() != want {
-		return fmt.Errorf("%w: leader epoch %d, and %d was expected", errBad, b.LeaderEpoch(), want)
-	}
-	return nil
+	return w.facts.allow(b)
 }
 
 // checked returns the batch at the walker's position once it has passed check, or an error like header.

@@ -20,6 +20,8 @@ type View struct {
 	segs  segmentList
 	eps   leaderepoch.History
 	cuts  uint32
+	// missing has the offsets that no segment has.
+	missing []*Damage
 
 	// The store's st guards these.
 	kept   map[*segment]*handle
@@ -44,6 +46,7 @@ func (l *Log) View() *View {
 		eps:    slices.Clone(ss.eps),
 		cuts:   ss.cuts,
 	}
+	v.missing = ss.damageIn(nil)
 	ss.views = append(ss.views, v)
 	return v
 }
@@ -77,6 +80,10 @@ func (v *View) Close() {
 // Read calls visit for the batches that end after offset from, once their checksums are checked. A batch is valid only
 // during the call. Damage is an error, and is never skipped.
 func (v *View) Read(from int64, visit func(record.Batch) error) error {
+	if i := slices.IndexFunc(v.missing, func(d *Damage) bool { return d.To > from && d.From < v.End }); i >= 0 {
+		return v.missing[i]
+	}
+
 	for i := max(0, v.segs.search(from)); i < len(v.segs) && v.segs[i].Base < v.End; i++ {
 		err := v.readSegment(v.segs[i], from, min(v.End, v.segs.endOf(i, v.End)), visit)
 		if ended := v.ended(); ended != nil { // a truncation may have changed the bytes

@@ -94,7 +94,7 @@ func (sw *segmentWriter) mustRoll(o *Options, pending, n, last, time, now int64)
 	if s.size+pending == 0 {
 		return false
 	}
-	if s.full || s.closed.Load() || s.size+pending+n > o.SegmentBytes || last-s.Base > math.MaxInt32 {
+	if s.full.Load() || s.size+pending+n > o.SegmentBytes || last-s.Base > math.MaxInt32 {
 		return true
 	}
 	if o.SegmentMs == math.MaxInt64 || s.size == 0 {

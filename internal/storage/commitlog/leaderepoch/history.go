@@ -65,6 +65,20 @@ func (e History) EndOf(epoch int32, end int64) (int32, int64) {
 	return e[i-1].Epoch, e[i].Start
 }
 
+// Splice returns a history that has the epochs of with between two offsets, instead of its own.
+func (e History) Splice(from, to int64, with History) History {
+	spliced := slices.Clone(e.Cut(from))
+	for _, entry := range with {
+		spliced = spliced.Note(entry.Epoch, entry.Start)
+	}
+
+	spliced = spliced.Note(e.At(to), to)
+	for _, entry := range e[len(e.Cut(to)):] {
+		spliced = spliced.Note(entry.Epoch, entry.Start)
+	}
+	return spliced
+}
+
 // Cut forgets epochs that start at or after to. Every truncation needs it, even one at the end
 // of the log (KAFKA-10706).
 func (e History) Cut(to int64) History {
