@@ -19,6 +19,7 @@ const (
 	keyRaft = wire.FirstPrivate + 1
 	keyFind = wire.FirstPrivate + 2
 	keyStep = wire.FirstPrivate + 8
+	keyRead = wire.FirstPrivate + 9
 )
 
 // privateTable returns the private APIs by key, without those that d does not serve.
@@ -55,6 +56,14 @@ func privateTable(d *Deps) []*rpc.API {
 				return &wire.FindTransactionsResponse{ErrorCode: int16(code.Of(err))}
 			}
 			return d.Transactions.Find(ctx, q)
+		}))
+	}
+	if d.Replicas != nil {
+		serve(keyRead, await(func(_ context.Context, c *rpc.Call, q *wire.ReadReplicaRequest, _ *rpc.Reply) wire.Message {
+			if err := n.trust(c); err != nil {
+				return &wire.ReadReplicaResponse{ErrorCode: int16(code.Of(err))}
+			}
+			return d.Replicas.ReadReplica(q)
 		}))
 	}
 	if d.Points != nil || d.Cuts != nil {
@@ -191,8 +200,8 @@ func (b *Broker) lookupForNodes(listener string, key int16) *rpc.API {
 		table, i = b.private, i-wire.FirstPrivate
 	}
 	// Meet is also a probe of brokers, whose other listeners the controller may not know, and only brokers
-	// coordinate transactions and take restore points.
-	betweenBrokers := key == keyMeet || key == keyFind || key == keyStep
+	// coordinate transactions, take restore points and have replicas.
+	betweenBrokers := key == keyMeet || key == keyFind || key == keyStep || key == keyRead
 	if i < 0 || i >= len(table) || !b.forNodes(listener) && (!betweenBrokers || listener != b.interBroker) {
 		return nil
 	}

@@ -72,7 +72,7 @@ func (s *shard[M]) notLoaded(ctx context.Context, err error) {
 	if s.phase != loading {
 		return
 	}
-	disk := errors.Is(err, code.KafkaStorageError)
+	disk := errors.Is(err, code.KafkaStorageError) || errors.Is(err, errDamaged)
 	if disk && s.retry.Last() == 0 {
 		s.logger().Error("a shard cannot be loaded, because the disk does not read its log; trying again", "event", "coordinator_load_failed", "error", err)
 	}
@@ -134,10 +134,8 @@ func (l *loader[M]) read(ctx context.Context) error {
 				continue
 			}
 		}
-		var damage interface{ Next() int64 }
-		if errors.As(err, &damage) {
-			l.offset = damage.Next()
-			l.s.logger().Error("a damaged part of the log is left out; what the shard keeps may be older than what was acknowledged", "event", "coordinator_records_lost", "from_offset", before, "to_offset", l.offset, "error", err)
+		if lost, ok := errors.AsType[*lostRecords](err); ok {
+			l.skip(lost)
 			continue
 		}
 		if err != nil {
@@ -148,6 +146,17 @@ func (l *loader[M]) read(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// skip leaves out records whose loss an operator has accepted.
+func (l *loader[M]) skip(lost *lostRecords) {
+	l.s.logger().Error("a damaged part of the log is left out; what the shard keeps may be older than what was acknowledged",
+		"event", "coordinator_records_lost", "from_offset", l.offset, "to_offset", lost.next, "error", lost)
+
+	if m, ok := any(l.m).(interface{ SkipLost(records int64) }); ok {
+		m.SkipLost(lost.next - l.offset)
+	}
+	l.offset = lost.next
 }
 
 func (l *loader[M]) take(batches []byte) error {

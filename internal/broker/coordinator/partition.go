@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"errors"
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/replica"
@@ -23,7 +24,8 @@ type Partition interface {
 	Append(batches []byte, epoch int32, now time.Time) (end int64, err error)
 	// Read calls f with whole batches, starting with the one that contains offset and
 	// about max bytes long. They are valid until f returns. At the end of the log f gets
-	// none.
+	// none. Records that no replica has intact give an error that wraps errDamaged, or a
+	// *lostRecords if the load may go on without them.
 	Read(offset int64, max int, f func(batches []byte) error) error
 	// Watch wakes w when the high watermark or the leadership moves. Watch(nil) stops it.
 	Watch(w *replica.Waiter)
@@ -37,3 +39,13 @@ type Partition interface {
 // Source returns a partition of the coordinator's topic, or an error if this broker
 // does not have it.
 type Source func(index int32) (Partition, error)
+
+// errDamaged says that a shard cannot be loaded without forgetting what was acknowledged.
+var errDamaged = errors.New("no replica has these records intact; to continue without them, " +
+	"set unclean.leader.election.enable=true on the topic")
+
+// lostRecords is the error for damaged records whose loss an operator has accepted.
+type lostRecords struct {
+	error
+	next int64 // the offset after them
+}

@@ -2,10 +2,12 @@ package coordinator
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
 // Replicas returns the Source of topic's partitions in set.
@@ -58,9 +60,21 @@ func (r *onReplica) Read(offset int64, max int, f func([]byte) error) error {
 	var out replica.ReadResult
 	defer out.Data.Release()
 	if err := r.p.Read(&q, &out); err != nil {
-		return err
+		return r.explain(err)
 	}
 	return f(out.Data.Bytes())
+}
+
+// explain says what an error of a read means for a load. Damage that may yet be repaired does not get here as such.
+func (r *onReplica) explain(err error) error {
+	d, damaged := errors.AsType[*commitlog.Damage](err)
+	switch {
+	case !damaged:
+		return err
+	case r.p.Log().Options().UncleanLeaderElection:
+		return &lostRecords{error: err, next: d.To}
+	}
+	return fmt.Errorf("%w: %w", errDamaged, err)
 }
 
 func (r *onReplica) Watch(w *replica.Waiter) {

@@ -54,6 +54,10 @@ func (p *Partition) position(epoch int32) (position, error) {
 	if err := p.Log().Failed(); err != nil {
 		return position{}, err
 	}
+	if p.Log().DamagedEnd() != nil && p.Log().Refusal() != nil {
+		return position{}, errDamagedEnd
+	}
+
 	b := p.Log().Bounds()
 	return position{
 		end: b.End, flushed: p.log.flushedEnd(b), start: b.Start, watermark: p.state.Watermark(), epoch: p.Log().LastEpoch(),

@@ -221,6 +221,8 @@ func (s *Set) setRoles(m *metadata.Topic, changed []int32, image *metadata.Image
 			here = append(here, p)
 		}
 	}
+
+	s.repairer.look(here...)
 	return here, slices.DeleteFunc(removed, func(p *Partition) bool { return p == nil })
 }
 

@@ -43,6 +43,9 @@ type Partition struct {
 	verified atomic.Bool // has been in sync since the broker registered
 	behind   atomic.Bool // as a follower, it lacks more than one response holds; see catchup.go
 
+	checked    atomic.Bool                  // has been read in full for the move that is under way; see needsCheck
+	unrepaired atomic.Pointer[[]Unrepaired] // what the latest attempt at a repair has left, or nil
+
 	traffic   traffic
 	throttled throttled
 	contact   *contact // of the Set; nil in some tests, like proposer

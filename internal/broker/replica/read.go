@@ -59,6 +59,7 @@ type ReadResult struct {
 //	code.OffsetOutOfRange    before the log's start, beyond its end, FetchedEpoch is unknown here, or the follower has to resync
 //	code.ReplicaNotAvailable the follower has to resync, but is still in the ISR
 //	code.KafkaStorageError   the log directory has failed, or the store
+//	code.CorruptMessage      the records are damaged, and no other replica has them; until that is known, NotLeaderOrFollower
 //	code.OffsetMovedToTieredStorage  the follower has to continue at out.LogStart, with out.Seed
 func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 	out.Diverging, out.Remote = false, false
@@ -167,7 +168,7 @@ func (p *Partition) readLog(l *commitlog.Log, q *ReadQuery, b commitlog.Bounds, 
 	case errors.Is(err, code.CorruptMessage) && !q.Follower && tier != nil && q.Offset < tier.End:
 		return p.readRemote(q, b, tier, out)
 	default:
-		return p.unlessGone(err)
+		return p.unlessGone(p.unlessRepairable(err))
 	}
 
 	if q.Follower {
@@ -181,7 +182,7 @@ func (p *Partition) readLog(l *commitlog.Log, q *ReadQuery, b commitlog.Bounds, 
 	if q.Committed && out.Data.Len() > 0 {
 		if out.Aborted, err = l.Aborted(out.Data.FirstOffset(), out.Data.EndOffset()); err != nil {
 			out.Data.Release()
-			return p.unlessGone(err)
+			return p.unlessGone(p.unlessRepairable(err))
 		}
 
 		// The log forgets aborted transactions when it deletes their segments.

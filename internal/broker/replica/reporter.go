@@ -20,7 +20,7 @@ const (
 )
 
 // reporter tells the controller about the logs of partitions that need an election, so that it can compare the
-// replicas, and about leaders that are ready to hand over.
+// replicas, about leaders that are ready to hand over, and about replicas that are damaged or were checked.
 type reporter struct {
 	s    *Set
 	wake chan struct{}
@@ -65,12 +65,13 @@ func (r *reporter) run(ctx context.Context) {
 		case <-timer.C:
 		}
 		r.checkVerified()
-		reports := r.collect()
-		if (len(reports) > 0 || reported) && !r.send(ctx, reports) {
+		reports, conditions := r.collect(), r.conditions()
+		due := len(reports)+len(conditions) > 0
+		if (due || reported) && !r.send(ctx, reports, conditions) {
 			timer.Reset(reportRetry)
 			continue
 		}
-		if reported = len(reports) > 0; reported || woken || r.verified != nil {
+		if reported = due; reported || woken || r.verified != nil {
 			timer.Reset(reportInterval)
 		}
 	}
@@ -89,11 +90,27 @@ func (r *reporter) collect() (reports []wire.ReplicaReport) {
 	return reports
 }
 
+func (r *reporter) conditions() (conditions []wire.ReplicaCondition) {
+	if image := r.s.latestImage(); image == nil || !image.RepairsReplicas() {
+		return nil
+	}
+
+	for _, p := range r.s.unsorted() {
+		if c, due := p.condition(); due {
+			conditions = append(conditions, c)
+		}
+	}
+	return conditions
+}
+
 // send reports whether the controller has answered. Heartbeats already log that it cannot be reached.
-func (r *reporter) send(ctx context.Context, reports []wire.ReplicaReport) bool {
+func (r *reporter) send(ctx context.Context, reports []wire.ReplicaReport, conditions []wire.ReplicaCondition) bool {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	_, err := r.s.cfg.Ask(ctx, wire.NewReplicaReports(r.s.cfg.NodeID, r.s.cfg.Epoch(), reports))
+
+	q := wire.NewReplicaReports(r.s.cfg.NodeID, r.s.cfg.Epoch(), reports)
+	q.AddReplicaConditions(conditions)
+	_, err := r.s.cfg.Ask(ctx, q)
 	return err == nil
 }
 
@@ -131,6 +148,11 @@ func (p *Partition) report(unverified wire.ReplicaStatus) (r wire.ReplicaReport,
 		r.Status = unverified
 	}
 	r.LastEpoch, r.End, r.HighWatermark = p.Log().LastEpoch(), p.Log().Bounds().End, p.state.Watermark()
+
+	// Its end is a guess, and so is its last epoch. Any replica that has those records has to win the election.
+	if d := p.Log().DamagedEnd(); d != nil {
+		r.End, r.Status = d.From, max(r.Status, wire.ReplicaUnverified)
+	}
 	return r, p.Log().Failed() == nil
 }
 

@@ -21,6 +21,14 @@ func (p *Partition) OffsetForTime(ctx context.Context, ms, limit int64) (Found, 
 	}
 	local := Found{Offset: offset, Timestamp: timestamp, Epoch: epoch}
 
+	searched := limit
+	if local != NotFound {
+		searched = offset
+	}
+	if err := p.searchable(searched); err != nil {
+		return NotFound, err
+	}
+
 	logStart := p.Log().Bounds().Start
 	tier := p.Tier()
 	switch {
@@ -45,6 +53,9 @@ func (p *Partition) OffsetForTime(ctx context.Context, ms, limit int64) (Found, 
 // MaxTimestamp returns the first record below limit with the greatest timestamp. It may wait for the store.
 func (p *Partition) MaxTimestamp(ctx context.Context, limit int64) (Found, error) {
 	offset, timestamp, epoch, err := p.Log().MaxTimestamp(limit)
+	if err == nil {
+		err = p.searchable(limit)
+	}
 	if err != nil {
 		return NotFound, err
 	}

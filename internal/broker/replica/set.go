@@ -98,6 +98,7 @@ type Set struct {
 	proposer   *proposer
 	mover      *mover
 	truncator  *truncator
+	repairer   *repairer
 
 	wentOffline chan struct{} // has a value after a log has failed or could not be opened
 
@@ -126,6 +127,7 @@ func New(cfg Config) *Set {
 	s.contact.origin = time.Now().Add(-24 * time.Hour)
 	s.contact.inTouch = cfg.InTouch
 	s.replicator, s.proposer, s.mover = newReplicator(s), newProposer(s), newMover(s)
+	s.repairer = newRepairer(s)
 	s.truncator = &truncator{s: s, wake: make(chan struct{}, 1)}
 	s.newTopics.assign, s.newTopics.inTouch = s.replicator.assign, cfg.InTouch
 	s.loads = &loadReporter{s: s, wake: make(chan struct{}, 1)}

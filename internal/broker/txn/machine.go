@@ -108,6 +108,8 @@ type transaction struct {
 	// lastEpoch is the producer's epoch before the last change that its client knows of, or -1. A request that names it
 	// is a retry (KIP-360).
 	lastEpoch int16
+	// lostEpochs is how many lost records follow the last one about this id, while the log is replayed; see SkipLost.
+	lostEpochs int64
 	// unmarked are the partitions that have no marker yet, and asked how many requests for markers are under way.
 	unmarked map[Partition]bool
 	asked    int
@@ -167,6 +169,8 @@ func (m *Machine) Loaded(env machine.Env) (machine.Output, error) {
 		m.schedule(t, wall.Past(env.Now, t.countsFrom()))
 
 		switch {
+		case t.lostEpochs > 0:
+			r.fenceLost(t)
 		case t.state.preparing():
 			r.mark(t, &t.entry)
 		case t.state == Ongoing && r.predatesRestore(t.producer):

@@ -114,7 +114,7 @@ func (m *Machine) Apply(r machine.Record) error {
 	m.stats.Transactions[e.state]++
 
 	continues := t.state == Ongoing && e.state == Ongoing
-	t.entry = e
+	t.entry, t.lostEpochs = e, 0
 	if !m.storedAt.IsZero() && !continues { // Loaded schedules what is replayed
 		m.schedule(t, m.storedAt)
 	}

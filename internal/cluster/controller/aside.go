@@ -59,7 +59,7 @@ func avoidSlowDisks(img *metadata.Image, env *Env) []metadata.Record {
 	}
 	recs := everyPartition(img, env, affected, func(c *change) {
 		c.election = stay
-		if _, ok := c.fasterThan(c.leader); ok {
+		if _, ok := c.betterThan(c.leader); ok {
 			c.handover = true
 		}
 		for _, id := range c.old.ISR {
@@ -71,15 +71,21 @@ func avoidSlowDisks(img *metadata.Image, env *Env) []metadata.Record {
 	return append(recs, protectMoved(img, env, recs)...)
 }
 
-// fasterThan returns the replica that leads instead of one whose disk is set aside. ok is false if that disk is not set aside,
-// or if no better one can lead.
-func (c *change) fasterThan(slow int32) (id int32, ok bool) {
-	if !c.SetAside(c.env.Sessions.aside, slow) {
+// betterThan returns the replica that leads instead of one that is damaged, or whose disk is set aside. ok is false if neither
+// is the case, or if no better one can lead.
+func (c *change) betterThan(worse int32) (id int32, ok bool) {
+	damaged := c.damaged(worse)
+	if !damaged && !c.SetAside(c.env.Sessions.aside, worse) {
 		return 0, false
 	}
 
 	for _, id := range c.Replicas {
-		if c.fit(id) && c.diskHealth(id) < diskAside && !c.yields(id) && !slices.Contains(c.Removing, id) {
+		if !c.fit(id) || c.damaged(id) || c.yields(id) {
+			continue
+		}
+
+		// Readers cannot get past damage, so any intact replica is better that can be written to.
+		if damaged && !c.full(id) || c.diskHealth(id) < diskAside && !slices.Contains(c.Removing, id) {
 			return id, true
 		}
 	}

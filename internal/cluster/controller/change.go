@@ -218,6 +218,9 @@ func (c *change) elect() {
 	for health := diskHealthy; health <= diskUnwritable; health++ {
 		for _, id := range c.Replicas {
 			if c.fit(id) && c.diskHealth(id) == health {
+				if intact, ok := c.betterThan(id); ok && c.damaged(id) {
+					id = intact
+				}
 				c.lead(id)
 				return
 			}

@@ -26,11 +26,11 @@ func (c *change) mustDrain() bool {
 	return !c.drained && c.leader == id && slices.Contains(c.ISR, id) && c.alive(id) && c.img.Broker(id).Reports()
 }
 
-// preferredCanLead reports whether the first replica is in sync, can be written to, and need not leave it to a faster one.
+// preferredCanLead reports whether the first replica is in sync, can be written to, and need not leave it to a better one.
 func (c *change) preferredCanLead() bool {
 	id := c.Replicas[0]
-	_, slow := c.fasterThan(id)
-	return c.fit(id) && !c.full(id) && !c.yields(id) && !slow
+	_, outranked := c.betterThan(id)
+	return c.fit(id) && !c.full(id) && !c.yields(id) && !outranked
 }
 
 // finishHandover takes the second step. The leader stays if its successor has failed in the meantime.
@@ -40,7 +40,7 @@ func (c *change) finishHandover() {
 		c.leader = successor
 	} else if c.preferredCanLead() {
 		c.election = preferred
-	} else if successor, ok := c.fasterThan(c.leader); ok {
+	} else if successor, ok := c.betterThan(c.leader); ok {
 		c.leader = successor
 	}
 }

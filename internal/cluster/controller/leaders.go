@@ -88,10 +88,13 @@ func electOne(img *metadata.Image, env *Env, name string, n int32, kind int8) (*
 	if kind == ElectPreferred && c.lacksStore(p.Replicas[0]) {
 		return r, errNoStore(code.PreferredLeaderNotAvailable, name, img.Broker(p.Replicas[0]))
 	}
-	if _, slow := c.fasterThan(p.Replicas[0]); slow && kind == ElectPreferred {
+	if _, outranked := c.betterThan(p.Replicas[0]); outranked && kind == ElectPreferred {
+		reason := "a slow disk that is set aside"
+		if c.damaged(p.Replicas[0]) {
+			reason = "damaged records that are not repaired yet"
+		}
 		return r, code.Errorf(code.PreferredLeaderNotAvailable,
-			"Broker %d, the preferred leader of %s-%d, has a slow disk that is set aside. See klamm cluster health.",
-			p.Replicas[0], name, n)
+			"Broker %d, the preferred leader of %s-%d, has %s. See klamm cluster health.", p.Replicas[0], name, n, reason)
 	}
 	if kind == ElectPreferred && (c.leader != p.Replicas[0] && !(c.handover && c.preferredCanLead())) {
 		return r, code.Errorf(code.PreferredLeaderNotAvailable, "Broker %d, the preferred leader of %s-%d, is not alive or not in sync.", p.Replicas[0], name, n)

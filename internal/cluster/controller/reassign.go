@@ -183,7 +183,7 @@ func (c *change) finishReassignment() bool {
 		return false
 	}
 	replicas, isr := without(c.Replicas, c.Removing), without(c.ISR, c.Removing)
-	if len(isr) < min(c.minISR, len(replicas)) || c.choosesStart() {
+	if len(isr) < min(c.minISR, len(replicas)) || c.choosesStart() || !c.keepsIntactReplica(isr) {
 		return false
 	}
 	if slices.ContainsFunc(c.Adding, c.lacksStore) || c.allLackStore(isr) {

@@ -49,7 +49,7 @@ func (c *change) electByLogs() bool {
 	}
 	best := slices.MaxFunc(candidates, compareLogs)
 	if len(intact) > 0 {
-		best = intact[max(0, slices.IndexFunc(intact, func(r report) bool { return !c.full(r.broker) }))]
+		best = intact[max(0, slices.IndexFunc(intact, func(r report) bool { return !c.full(r.broker) && !c.damaged(r.broker) }))]
 	}
 	// A later epoch alone proves nothing: the candidate may have committed records of an earlier one afterwards.
 	doubted := !slices.Contains(c.ELR, best.broker) || best.Status == wire.ReplicaRestored

@@ -57,6 +57,9 @@ func reportReplicas(req *wire.AlterPartitionRequest, list []wire.ReplicaReport) 
 			return nil, resp, nil
 		}
 		env.Sessions.reports.replace(img.Broker(req.BrokerId), list, env.Now)
+		conditions := req.ReplicaConditions()
+		env.Sessions.conditions.replace(img.Broker(req.BrokerId), conditions)
+
 		var recs []metadata.Record
 		seen := make(map[partitionID]bool, len(list))
 		for _, r := range list {
@@ -80,6 +83,8 @@ func reportReplicas(req *wire.AlterPartitionRequest, list []wire.ReplicaReport) 
 				recs = append(recs, rec)
 			}
 		}
+
+		recs = append(recs, applyConditions(img, env, conditions, seen)...)
 		return append(recs, protectMoved(img, env, recs)...), resp, nil
 	}
 }

@@ -18,11 +18,12 @@ type Sessions struct {
 	disks map[int32]disks // of brokers with slow or unwritable log directories
 	aside slowdisk.List   // see SetAside
 	// unheard are the brokers that were not fenced when the cluster went down, and have sent no heartbeat since.
-	unheard   map[int32]bool
-	reports   reports
-	handovers map[handoverID]time.Time // when those under way are overdue
-	failures  map[int32]failures
-	teams     teamLedger
+	unheard    map[int32]bool
+	reports    reports
+	conditions conditions
+	handovers  map[handoverID]time.Time // when those under way are overdue
+	failures   map[int32]failures
+	teams      teamLedger
 }
 
 type session struct {
@@ -51,7 +52,7 @@ func (s *Sessions) Reset(img *metadata.Image, now time.Time) {
 // been down as well, so no broker is assumed to be alive until it is heard.
 func (s *Sessions) TakeOver(img *metadata.Image, starting bool) {
 	s.unheard, s.reports, s.handovers = map[int32]bool{}, nil, nil
-	s.teams = teamLedger{}
+	s.conditions, s.teams = nil, teamLedger{}
 	for _, b := range img.Brokers() {
 		if starting && !b.Fenced {
 			s.unheard[b.ID] = true

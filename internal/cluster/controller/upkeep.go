@@ -92,7 +92,8 @@ func sooner(a, b time.Time) time.Time {
 	return a
 }
 
-// returnLeaders elects preferred leaders that are ready and in sync. postponed says that some have to wait for their disks.
+// returnLeaders elects preferred leaders that are ready and in sync. postponed says that some have to wait for their disks, or
+// for a repair.
 func returnLeaders(img *metadata.Image, env *Env, ready map[int32]bool) (recs []metadata.Record, postponed bool) {
 	for t := range img.Topics() {
 		minISR := 0
@@ -107,7 +108,8 @@ func returnLeaders(img *metadata.Image, env *Env, ready map[int32]bool) (recs []
 				minISR = env.minISR(img, t.Name)
 			}
 			c := newChange(img, env, t.ID, int32(n), p, minISR)
-			if c.full(p.Replicas[0]) || c.alive(p.Leader) && c.diskHealth(p.Replicas[0]) > c.diskHealth(p.Leader) {
+			_, outranked := c.betterThan(p.Replicas[0])
+			if outranked || c.full(p.Replicas[0]) || c.alive(p.Leader) && c.diskHealth(p.Replicas[0]) > c.diskHealth(p.Leader) {
 				postponed = true
 				continue
 			}

@@ -154,8 +154,11 @@ func unsent(err error) error {
 	return fmt.Errorf("%w: %w", ErrNotSent, err)
 }
 
-// backupStep is the key of wire.BackupStepRequest.
-const backupStep = wire.FirstPrivate + 8
+// The keys of wire.BackupStepRequest and wire.ReadReplicaRequest.
+const (
+	backupStep  = wire.FirstPrivate + 8
+	readReplica = wire.FirstPrivate + 9
+)
 
 // pick returns the shared connection for the next call: one that nobody uses, a new one, or the one with the fewest calls.
 func (c *Client) pick(addr string, key int16) (*shared, error) {
@@ -166,7 +169,7 @@ func (c *Client) pick(addr string, key int16) (*shared, error) {
 	}
 	first, end := firstOther, lanes
 	switch {
-	case key == backupStep: // it may be large, and must not hold up raft
+	case key == backupStep, key == readReplica: // they may be large, and must not hold up raft
 	case key >= wire.FirstPrivate:
 		first, end = 0, 1
 	case key == brokerHeartbeat:

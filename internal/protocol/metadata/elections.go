@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/klamm/klamm/internal/protocol/releases"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -68,3 +69,6 @@ func (p *Partition) readTags(tags *wire.Tags) {
 		p.Wanted = uint8(wanted)
 	}
 }
+
+// RepairsReplicas reports whether all brokers report damaged replicas, and answer each other's requests for a repair.
+func (i *Image) RepairsReplicas() bool { return i.Feature(releases.Feature) >= releases.Level08 }

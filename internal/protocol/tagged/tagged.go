@@ -29,26 +29,27 @@ const (
 
 // Fields in the messages between nodes.
 const (
-	Serving        = 0x6b6c // the broker is alone in its cluster, and need not be fenced
-	PageCache      = 0x6b6e // the broker's file turns log.flush.before.ack off
-	UnwritableDirs = 0x6b6d // log directories that are full or do not answer
-	SlowDirs       = 0x6b6f // log directories that answer slowly
-	ReplicaReports = 0x6b75 // where the logs of partitions without a leader end
-	AskingBroker   = 0x6b6e // the broker that forwards a request
-	AskingCluster  = 0x6b71 // that broker's cluster
-	MetadataOffset = 0x6b6f // the offset that the controller's response is based on
-	ErrorMessage   = 0x6b70 // the message of the controller's error
-	Starved        = 0x6b7b // for how many more milliseconds a node counts as starved
-	SnapshotPart   = 0x6b7c // a part of a message with a snapshot; the response confirms it
-	Restore        = 0x6b72 // what a node with damaged metadata asks another one, and the answer
-	CompactedTo    = 0x6b63 // how far the leader of a mirror topic has compacted its log
-	MirrorFloor    = 0x6b66 // the offset below which no failover truncates the partition of a standby
-	Compared       = 0x6b64 // the leader has found the follower's log to be a prefix of its own
-	LinkProbe      = 0x6b70 // a leader asks a silent follower for an echo, or the follower sends it
-	SlowDisks      = 0x6b7f // the latencies of a broker's disks, and the disks that are set aside; clients ask for these too
-	Lag            = 0x6b6c // how far offsets are behind the partitions that a broker leads
-	Heartbeats     = 0x6b68 // how long each member of a share group has been silent, instead of its description
-	JobNote        = 0x6b6a // when the jobs of a state batch are due, who holds them, or why they are dead
+	Serving           = 0x6b6c // the broker is alone in its cluster, and need not be fenced
+	PageCache         = 0x6b6e // the broker's file turns log.flush.before.ack off
+	UnwritableDirs    = 0x6b6d // log directories that are full or do not answer
+	SlowDirs          = 0x6b6f // log directories that answer slowly
+	ReplicaReports    = 0x6b75 // where the logs of partitions without a leader end
+	ReplicaConditions = 0x6b76 // which replicas are damaged, and which were checked for a move
+	AskingBroker      = 0x6b6e // the broker that forwards a request
+	AskingCluster     = 0x6b71 // that broker's cluster
+	MetadataOffset    = 0x6b6f // the offset that the controller's response is based on
+	ErrorMessage      = 0x6b70 // the message of the controller's error
+	Starved           = 0x6b7b // for how many more milliseconds a node counts as starved
+	SnapshotPart      = 0x6b7c // a part of a message with a snapshot; the response confirms it
+	Restore           = 0x6b72 // what a node with damaged metadata asks another one, and the answer
+	CompactedTo       = 0x6b63 // how far the leader of a mirror topic has compacted its log
+	MirrorFloor       = 0x6b66 // the offset below which no failover truncates the partition of a standby
+	Compared          = 0x6b64 // the leader has found the follower's log to be a prefix of its own
+	LinkProbe         = 0x6b70 // a leader asks a silent follower for an echo, or the follower sends it
+	SlowDisks         = 0x6b7f // the latencies of a broker's disks, and the disks that are set aside; clients ask for these too
+	Lag               = 0x6b6c // how far offsets are behind the partitions that a broker leads
+	Heartbeats        = 0x6b68 // how long each member of a share group has been silent, instead of its description
+	JobNote           = 0x6b6a // when the jobs of a state batch are due, who holds them, or why they are dead
 )
 
 // Fields in the requests of clients. The response has the answer under the same id.
@@ -135,6 +136,7 @@ var fields = []Field{
 	{"BrokerHeartbeatRequest", SlowDisks, "JSON of slowdisk.Report", Unlimited},
 	{"BrokerHeartbeatResponse", SlowDisks, "JSON of slowdisk.List", Unlimited},
 	{"AlterPartitionRequest", ReplicaReports, "list of wire.ReplicaReport", Unlimited},
+	{"AlterPartitionRequest", ReplicaConditions, "list of wire.ReplicaCondition", Unlimited},
 	{"EnvelopeRequest", AskingBroker, "int32", 4},
 	{"EnvelopeRequest", AskingCluster, "text", MaxPortableBytes},
 	{"EnvelopeResponse", MetadataOffset, "int64", 8},

@@ -66,6 +66,12 @@ var privateVectors = []privateVector{
 	{1, 1006, &AlterTierResponse{}, "00"},
 	{0, 1007, &AlterBackupRequest{BrokerId: 2, BrokerEpoch: 7, Change: []byte("{}")}, "00000002 0000000000000007 03 7b7d 00"},
 	{1, 1007, &AlterBackupResponse{Point: 9}, "0000000000000009 00"},
+	{0, 1009, &ReadReplicaRequest{TopicId: directory, PartitionIndex: 1, LeaderEpoch: 2, FromOffset: 3, ToOffset: 4},
+		directoryHex + " 00000001 00000002 0000000000000003 0000000000000004 00"},
+	{1, 1009, &ReadReplicaResponse{StartOffset: 1, NextOffset: 2, EpochBefore: 3, CleanedLeast: 4, CleanedMost: 5, CleanedPurged: 6,
+		CleanedVersion: 7, Aborted: []ReadReplicaResponseAborted{{ProducerId: 8, FirstOffset: 9, MarkerOffset: 10}}, Batches: []byte{11}},
+		"0000 0000000000000001 0000000000000002 00000003 0000000000000004 0000000000000005 0000000000000006 0000000000000007 " +
+			"02 0000000000000008 0000000000000009 000000000000000a 00 02 0b 00"},
 	{0, 1008, &BackupStepRequest{Step: []byte("{}")}, "03 7b7d 00"},
 	{1, 1008, &BackupStepResponse{ErrorCode: 31, Result: []byte("{}")}, "001f 00 03 7b7d 00"},
 }

@@ -108,6 +108,7 @@ var privateAPIs = [...]API{
 	6: {1006, "AlterTier", 0, 0, 0, ListenerController | ListenerBroker},
 	7: {1007, "AlterBackup", 0, 0, 0, ListenerController | ListenerBroker},
 	8: {1008, "BackupStep", 0, 0, 0, ListenerBroker},
+	9: {1009, "ReadReplica", 0, 0, 0, ListenerBroker},
 }
 
 // NewRequest returns the request of an API with its defaults, or nil if there is none.
@@ -313,6 +314,8 @@ func NewRequest(key int16) Message {
 		return NewAlterBackupRequest()
 	case 1008:
 		return NewBackupStepRequest()
+	case 1009:
+		return NewReadReplicaRequest()
 	}
 	return nil
 }
@@ -520,6 +523,8 @@ func NewResponse(key int16) Message {
 		return NewAlterBackupResponse()
 	case 1008:
 		return NewBackupStepResponse()
+	case 1009:
+		return NewReadReplicaResponse()
 	}
 	return nil
 }

@@ -47,9 +47,6 @@ func (d *Damage) Error() string {
 // Unwrap returns CORRUPT_MESSAGE.
 func (d *Damage) Unwrap() error { return code.CorruptMessage }
 
-// Next returns To. Packages that do not import this one can use it to skip the damage.
-func (d *Damage) Next() int64 { return d.To }
-
 // Refusal returns the reason why the log refuses appends because of damage, or nil.
 func (l *Log) Refusal() error { return l.store.refusal(l.opts.Load()) }
 

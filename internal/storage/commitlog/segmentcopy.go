@@ -74,13 +74,13 @@ func (c *segmentCopy) note(b record.Batch) error {
 // write hands buf to the device.
 func (c *segmentCopy) write() error {
 	from := c.pos
-	n, err := c.dir.d.writeInSteps(c.f, c.buf, from)
+	n, err := c.dir.d.writeback.writeInSteps(c.f, c.buf, from)
 	c.pos, c.buf = from+int64(n), c.buf[:0]
 	if err != nil {
 		return err
 	}
 
-	return c.dir.d.writeOut(iosched.Bulk, dirtyRanges{{h: &handle{f: c.f}, from: from, to: c.pos}})
+	return c.dir.d.writeback.writeOut(iosched.Bulk, dirtyRanges{{h: &handle{f: c.f}, from: from, to: c.pos}})
 }
 
 // finishAt makes the file durable, as the segment that ends at offset until.
