@@ -120,6 +120,10 @@ func (api *clusterAPIs) describeQuorum(ctx context.Context, c *rpc.Call, q *wire
 func (api *clusterAPIs) alterReplicaLogDirs(c *rpc.Call, q *wire.AlterReplicaLogDirsRequest, _ *rpc.Reply) wire.Message {
 	a := &wire.AlterReplicaLogDirsResponse{}
 	allowed := api.allowed(c, auth.Alter, auth.Cluster, auth.ClusterName)
+	if _, asked := q.Tags.Field(tagged.Scrubs); asked {
+		a.Tags = api.startScrubs(allowed)
+	}
+
 	for _, dir := range q.Dirs {
 		for _, t := range dir.Topics {
 			i := slices.IndexFunc(a.Results, func(r wire.AlterReplicaLogDirsResponseAlterReplicaLogDirTopicResult) bool {
@@ -237,6 +241,9 @@ func (api *clusterAPIs) describeLogDirs(c *rpc.Call, q *wire.DescribeLogDirsRequ
 	if _, asked := q.Tags.Field(tagged.DamagedLogs); asked {
 		a.Tags = ownTag(tagged.DamagedLogs, api.damagedLogs())
 	}
+	if _, asked := q.Tags.Field(tagged.Scrubs); asked {
+		a.Tags = ownTag(tagged.Scrubs, api.scrubs())
+	}
 	_, dirt := q.Tags.Field(tagged.Dirt)
 	_, deleted := q.Tags.Field(tagged.DeletedTopics)
 	all := api.replicas.All()
@@ -274,28 +281,6 @@ func (api *clusterAPIs) describeLogDirs(c *rpc.Call, q *wire.DescribeLogDirsRequ
 		a.Results = append(a.Results, r)
 	}
 	return a
-}
-
-// damagedLogs returns the replicas that are known to have records that cannot be read.
-func (api *clusterAPIs) damagedLogs() (logs []saturation.DamagedLog) {
-	for _, p := range api.replicas.All() {
-		l := p.Log()
-		damage := l.Damage()
-
-		// Damaged bytes between two batches cost no record.
-		i := slices.IndexFunc(damage, func(d *commitlog.Damage) bool { return d.From < d.To })
-		if i < 0 {
-			continue
-		}
-
-		logs = append(logs, saturation.DamagedLog{
-			Topic:         p.Topic(),
-			Partition:     p.Index(),
-			From:          damage[i].From,
-			RefusesWrites: l.Refusal() != nil,
-		})
-	}
-	return logs
 }
 
 // walProblems describes what is wrong with the volumes in klamm.wal.dirs.

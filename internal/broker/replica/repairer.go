@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -204,7 +205,7 @@ func (r *repairer) note(p *Partition, failures []Unrepaired) {
 		if f.Lost() && !known {
 			r.s.log.Error("damaged records cannot be repaired", "event", "repair_impossible",
 				"topic", p.topic, "partition", p.index, "from_offset", f.From, "to_offset", f.To, "error", f.Err,
-				"remedy", "klamm explain topic "+p.topic)
+				"remedy", fmt.Sprintf("klamm explain %s:%d", p.topic, p.index))
 		}
 	}
 }

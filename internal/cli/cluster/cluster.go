@@ -22,9 +22,9 @@ func Noun(a *app.App, more ...*cobra.Command) *cobra.Command {
 
 // Nodes returns klamm node.
 func Nodes(a *app.App) *cobra.Command {
-	return app.Noun("node", "nodes", "Inspect, add and remove nodes, and change their log levels", `  klamm node list
+	return app.Noun("node", "nodes", "Inspect, add, remove and scrub nodes, and change their log levels", `  klamm node list
   klamm node describe 1
   klamm node drain 3 --wait
   klamm node log-level 1`,
-		nodeList(a), nodeDescribe(a), add(a), drain(a), undrain(a), remove(a), logLevel(a))
+		nodeList(a), nodeDescribe(a), add(a), drain(a), undrain(a), remove(a), scrub(a), logLevel(a))
 }

@@ -191,9 +191,9 @@ groups:
         annotations:
           summary: "Logs in {{ $labels.directory }} of {{ $labels.instance }} are damaged in {{ $value }} places."
           description: >-
-            Consumers that reach these records stop there. If acknowledged records may be lost, the replica also
-            refuses writes.
-          runbook: "`klamm cluster health` names the partitions, and says how to copy them again from another replica."
+            The replica repairs itself from another one. If none has these records intact, consumers that reach them
+            stop there.
+          runbook: "`klamm cluster health` names the partitions, and `klamm explain TOPIC:PARTITION` says how to go on."
       - alert: KlammStoreDiffers
         expr: >-
           klamm_tier_store_differs == 1

@@ -28,6 +28,7 @@ type facts struct {
 	stable int64          // last stable offset; -1 if unknown
 	sizes  map[int32]int64
 	open   []txns.Open
+	damage []damagedPlace
 	voters health.Quorum // known only if replicas are out of sync or without a leader
 
 	tiered    bool    // known only without a leader
@@ -122,6 +123,7 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 		}
 	}
 	e.addTiers(ctx, names, all)
+	e.addDamage(ctx, all)
 	return all, nil
 }
 
@@ -135,6 +137,8 @@ func (p *facts) causes() (list []Cause) {
 	if p.Leader < 0 {
 		return []Cause{p.headless()}
 	}
+
+	list = p.damageCauses()
 	var away []int32
 	for _, id := range p.Replicas {
 		if !slices.Contains(p.ISR, id) {

@@ -56,6 +56,7 @@ var definitions = []Definition{
 	{Name: DelayTopics, Alerts: []string{"KlammDelayedRecordsLate"}},
 	{Name: WALDirs, HoldsUpRestart: true},
 	{Name: DamagedRecords, Alerts: []string{"KlammDamagedRecords"}},
+	{Name: Scrubs},
 	{Name: TieredStorage, Alerts: []string{"KlammTieredStorageFails", "KlammStoreDiffers"}},
 	{Name: Backups, Alerts: []string{"KlammBackupIsLate"}},
 	{Name: DiskLoad, Alerts: []string{"KlammDiskSaturated"}},

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -13,38 +14,47 @@ import (
 // DamagedRecords is the name of the check for replicas with records that cannot be read.
 const DamagedRecords = "damaged_records"
 
+// AskDamage returns the damaged places that a broker knows of in its replicas.
+func AskDamage(ctx context.Context, cl *client.Client, broker int32) ([]saturation.DamagedLog, error) {
+	return readLogDirsField[saturation.DamagedLog](ctx, cl, broker, tagged.DamagedLogs)
+}
+
 // checkDamage looks for damage that brokers have found in their logs. It returns nothing if there is none.
 func checkDamage(ctx context.Context, cl *client.Client, brokers []int32) []Result {
 	found, missed := askEach(ctx, brokers, func(ctx context.Context, id int32) ([]saturation.DamagedLog, error) {
-		return readLogDirsField[saturation.DamagedLog](ctx, cl, id, tagged.DamagedLogs)
+		return AskDamage(ctx, cl, id)
 	})
 
 	return missed.qualify(DamagedRecords, judgeDamage(brokers, found)...)
 }
 
-// judgeDamage fails the check if a replica refuses writes. Other damage only warns: it stops just the consumers that reach it,
-// and it may stay until retention removes it.
+// judgeDamage fails the check if a replica refuses writes, or if no copy of some records is left. Other damage only warns,
+// because readers get those records from another replica.
 func judgeDamage(brokers []int32, found [][]saturation.DamagedLog) []Result {
-	var refusing, others []string
-	for i, logs := range found {
-		for _, l := range logs {
-			place := fmt.Sprintf("%s/%d from offset %d on broker %d", l.Topic, l.Partition, l.From, brokers[i])
-			if l.RefusesWrites {
-				refusing = append(refusing, place)
-			} else {
-				others = append(others, place)
-			}
-		}
+	verdicts := []struct {
+		status, text string
+		applies      func(saturation.DamagedLog) bool
+	}{
+		{statusBad, "no replica has these records intact", func(l saturation.DamagedLog) bool { return l.Lost }},
+		{statusBad, "writes are refused until these records are repaired", func(l saturation.DamagedLog) bool { return l.RefusesWrites }},
+		{StatusWarning, "some records are damaged, and not repaired yet", func(saturation.DamagedLog) bool { return true }},
 	}
 
-	const remedy = "klamm partition move: take the replica off that broker, then put it back; or restore its files from a copy"
-	switch {
-	case len(refusing) > 0:
-		detail := "writes are refused, because acknowledged records may be lost: " + humanize.Some(refusing, 3, "and more")
-		return []Result{{DamagedRecords, statusBad, detail, remedy}}
-	case len(others) > 0:
-		detail := "some records cannot be read: " + humanize.Some(others, 3, "and more")
-		return []Result{{DamagedRecords, StatusWarning, detail, remedy}}
+	for _, v := range verdicts {
+		var places []string
+		var remedy string
+		for i, logs := range found {
+			for _, l := range logs {
+				if v.applies(l) {
+					places = append(places, fmt.Sprintf("%s/%d from offset %d on broker %d", l.Topic, l.Partition, l.From, brokers[i]))
+					remedy = cmp.Or(remedy, fmt.Sprintf("klamm explain %s:%d", l.Topic, l.Partition))
+				}
+			}
+		}
+
+		if len(places) > 0 {
+			return []Result{{DamagedRecords, v.status, v.text + ": " + humanize.Some(places, 3, "and more"), remedy}}
+		}
 	}
 	return nil
 }

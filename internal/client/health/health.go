@@ -92,6 +92,7 @@ func Diagnose(ctx context.Context, cl *client.Client, o Options) ([]Finding, err
 	running.start(func() []Result { return CheckDiskLoad(ctx, cl, brokers) })
 	running.start(func() []Result { return checkWALs(ctx, cl, brokers) })
 	running.start(func() []Result { return checkDamage(ctx, cl, brokers) })
+	running.start(func() []Result { return checkScrubs(ctx, cl, brokers) })
 	running.start(func() []Result { return checkCompaction(ctx, cl, brokers) })
 	running.start(func() []Result { return s.checkCertificates(ctx, cl, brokers) })
 

@@ -23,13 +23,3 @@ type WALProblem struct {
 	// Hung says that producers are waiting for the volume.
 	Hung bool `json:"hung"`
 }
-
-// DamagedLog is a replica with records that cannot be read.
-type DamagedLog struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	// From is the first offset that is known to be damaged.
-	From int64 `json:"from"`
-	// RefusesWrites says that the records may have been acknowledged shortly before a crash.
-	RefusesWrites bool `json:"refuses_writes"`
-}

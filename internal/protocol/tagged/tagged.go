@@ -71,6 +71,7 @@ const (
 	StuckGroups   = 0x6b73 // which of the broker's groups are stuck, instead of the list
 	WALProblems   = 0x6b77 // what is wrong with the volumes in klamm.wal.dirs
 	DamagedLogs   = 0x6b65 // the replicas with records that cannot be read
+	Scrubs        = 0x6b66 // the checks for damage in each log directory; in AlterReplicaLogDirs, it starts one
 	Store         = 0x6b78 // a query about tiered storage
 	Points        = 0x6b7a // a query about restore points
 	Cut           = 0x6b63 // where all partitions end at one instant; between nodes, it marks a step of such a cut
@@ -189,6 +190,10 @@ var fields = []Field{
 	{"DescribeLogDirsResponse", WALProblems, "JSON", Unlimited},
 	{"DescribeLogDirsRequest", DamagedLogs, "empty", 0},
 	{"DescribeLogDirsResponse", DamagedLogs, "JSON of []saturation.DamagedLog", Unlimited},
+	{"DescribeLogDirsRequest", Scrubs, "empty", 0},
+	{"DescribeLogDirsResponse", Scrubs, "JSON of []saturation.Scrub", Unlimited},
+	{"AlterReplicaLogDirsRequest", Scrubs, "empty", 0},
+	{"AlterReplicaLogDirsResponse", Scrubs, "int16 error code", 2},
 	{"DescribeClientQuotasRequest", Teams, "empty, or a team's name", MaxPortableBytes},
 	{"DescribeClientQuotasResponse", Teams, "JSON of team.Status", Unlimited},
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/compaction"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -250,7 +251,7 @@ func latestValues(t *testing.T, l *Log) map[string]string {
 func cleanNow(a *agedLog) {
 	a.l.SetHighWatermark(a.l.Bounds().End)
 	if what := a.l.compactor.cleanable(a.now.UnixMilli()); what.dirty > 0 {
-		_, err := a.l.clean(context.Background(), what, cleanerMemory{1000 * slotSize, .9, 700}, noPace)
+		_, err := a.l.clean(context.Background(), what, cleanerMemory{1000 * compaction.KeySize, .9, 700}, noPace)
 		a.must(err)
 	}
 }

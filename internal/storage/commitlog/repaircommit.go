@@ -64,7 +64,7 @@ func (r *repair) commit() error {
 
 	r.out.keep()
 	l.d.scrubber.noteRepair()
-	l.d.checkpoint(l) // until then, a start after a crash has to read the log from here on
+	l.d.checkpoints.request(l) // until then, a start after a crash has to read the log from here on
 	l.logger().Info("a damaged segment was repaired", "event", "segment_repaired", "from_offset", with.Base, "to_offset", with.Until)
 	return nil
 }
@@ -96,7 +96,7 @@ func (r *repair) markDirty() error {
 	l.compactor.cleaned.to = min(l.compactor.cleaned.to, r.dirty)
 	l.store.st.Unlock()
 
-	return l.d.checkpointNow([]*Log{l})
+	return l.d.checkpoints.write([]*Log{l})
 }
 
 // stands reports whether the log still has the segments that the repair replaces and has replayed. change is held.

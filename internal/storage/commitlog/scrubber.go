@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -57,8 +58,10 @@ type suspect struct {
 
 // ScrubStatus describes the scrubs and the repairs of a log directory.
 type ScrubStatus struct {
-	// Age is how long ago the latest complete pass began, so no check is older. Before there is one, it is the process's age.
-	Age time.Duration
+	// Complete says that a pass has ended. Age is how long ago the latest such pass began, so no check is older. Until then it
+	// counts from the beginning of the first pass, or from the start of the process.
+	Complete bool
+	Age      time.Duration
 	// Running says that a pass is under way or requested. It has read Done of about Total bytes.
 	Running     bool
 	Done, Total int64
@@ -104,17 +107,14 @@ func (s *Scrubber) Status() ScrubStatus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	checked := s.state.Checked
-	if checked.IsZero() {
-		checked = s.opened
-	}
-
+	checked := cmp.Or(s.state.Checked, s.state.Began, s.opened)
 	return ScrubStatus{
-		Age:     max(0, now.Sub(checked)),
-		Running: s.requested || !s.state.Began.IsZero(),
-		Done:    s.done,
-		Total:   max(s.done, s.total),
-		Repairs: len(s.state.recentRepairs(now)),
+		Complete: !s.state.Checked.IsZero(),
+		Age:      max(0, now.Sub(checked)),
+		Running:  s.requested || !s.state.Began.IsZero(),
+		Done:     s.done,
+		Total:    max(s.done, s.total),
+		Repairs:  len(s.state.recentRepairs(now)),
 	}
 }
 
