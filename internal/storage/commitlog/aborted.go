@@ -14,6 +14,15 @@ import (
 // abortedTxnSize is the size of an producer.Aborted in memory.
 const abortedTxnSize = 32
 
+// logTxns tells readers about the transactions of a log, wherever they are kept.
+type logTxns struct {
+	*logBase
+	store *segmentStore
+
+	// txnIndex is the part in memory. The store's st guards it, so it always belongs to the same moment as the offsets.
+	txnIndex
+}
+
 // AbortedTxn is an aborted transaction. It holds every record of the producer from offset First up to the marker.
 type AbortedTxn struct{ Producer, First int64 }
 
@@ -26,7 +35,7 @@ type AbortedSpan struct {
 // Aborted returns the aborted transactions with records from offset from to offset to, which a reader of committed records
 // has to leave out, ordered by their markers. For old records it may read from the disk, and fail like Read.
 func (l *Log) Aborted(from, to int64) (list []AbortedTxn, err error) {
-	err = l.eachAborted(from, to, iosched.Consume,
+	err = l.txns.eachAborted(from, to, iosched.Consume,
 		func() { list = nil },
 		func(t producer.Aborted) { list = append(list, AbortedTxn{t.Producer, t.Start}) })
 	return list, err
@@ -34,34 +43,34 @@ func (l *Log) Aborted(from, to int64) (list []AbortedTxn, err error) {
 
 // AbortedSpans is Aborted with the markers.
 func (l *Log) AbortedSpans(from, to int64) (list []AbortedSpan, err error) {
-	err = l.eachAborted(from, to, iosched.Bulk,
+	err = l.txns.eachAborted(from, to, iosched.Bulk,
 		func() { list = nil },
 		func(t producer.Aborted) { list = append(list, AbortedSpan{AbortedTxn{t.Producer, t.Start}, t.Marker}) })
 	return list, err
 }
 
 // abortedOverlapping returns what eachAborted finds.
-func (l *Log) abortedOverlapping(from, to int64, class iosched.Class) (list []producer.Aborted, err error) {
-	err = l.eachAborted(from, to, class,
+func (lt *logTxns) abortedOverlapping(from, to int64, class iosched.Class) (list []producer.Aborted, err error) {
+	err = lt.eachAborted(from, to, class,
 		func() { list = nil },
 		func(t producer.Aborted) { list = append(list, t) })
 	return list, err
 }
 
 // abortedBetween returns the aborted transactions whose markers are from offset from up to offset to.
-func (l *Log) abortedBetween(from, to int64, class iosched.Class) ([]producer.Aborted, error) {
-	list, err := l.abortedOverlapping(from, to, class)
+func (lt *logTxns) abortedBetween(from, to int64, class iosched.Class) ([]producer.Aborted, error) {
+	list, err := lt.abortedOverlapping(from, to, class)
 	return producer.EndingIn(list, from, to), err
 }
 
 // eachAborted calls visit for the aborted transactions that begin before offset to, and end at offset from or later. If the
 // segments change meanwhile, it calls restart and begins again.
-func (l *Log) eachAborted(from, to int64, class iosched.Class, restart func(), visit func(producer.Aborted)) error {
-	ss := &l.store
+func (lt *logTxns) eachAborted(from, to int64, class iosched.Class, restart func(), visit func(producer.Aborted)) error {
+	ss := lt.store
 	for {
 		// The lists of one moment belong together: each transaction is either before StoredTo or in txns.aborted.
 		ss.st.Lock()
-		txns := l.txns
+		txns := lt.txnIndex
 		segs, cuts := ss.segs, ss.cuts
 		first := max(from, ss.start)
 		ss.st.Unlock()
@@ -78,11 +87,11 @@ func (l *Log) eachAborted(from, to int64, class iosched.Class, restart func(), v
 		ss.st.Unlock()
 
 		switch {
-		case (err == errDropped || truncated) && l.Failed() == nil:
+		case (err == errDropped || truncated) && lt.Failed() == nil:
 			restart()
 			continue
 		case err != nil:
-			return l.readError(err)
+			return lt.readError(err)
 		case more:
 			visitOverlapping(txns.aborted, from, to, visit)
 		}
@@ -193,15 +202,15 @@ func (ss *segmentStore) findAborted(segs segmentList, i int, end, longest int64,
 }
 
 // storeAborted leaves the aborted transactions of committed segments to their summaries, if they are many. change is held.
-func (l *Log) storeAborted() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (ls *logSummarizer) storeAborted() {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
 
-	ss := &l.store
+	ss := ls.store
 	ss.st.Lock()
 	defer ss.st.Unlock()
 
-	to := l.txns.storedTo
+	to := ls.txns.storedTo
 	for i := max(0, ss.segs.search(to)); i+1 < len(ss.segs); i++ {
 		if ss.segs[i].summary != summaryPublished || ss.segs[i+1].Base > ss.hw {
 			break
@@ -209,19 +218,19 @@ func (l *Log) storeAborted() {
 		to = ss.segs[i+1].Base
 	}
 
-	if len(producer.EndingIn(l.txns.aborted, 0, to)) >= l.d.opt.leastStored() {
-		l.txns.store(to)
-		ss.stale, l.base = true, nil // the next base is without them
+	if len(producer.EndingIn(ls.txns.aborted, 0, to)) >= ls.d.opt.leastStored() {
+		ls.txns.moveToSummaries(to)
+		ss.stale, ls.journal.base = true, nil // the next base is without them
 	}
 }
 
 // unstoreAborted takes the aborted transactions of segment i back into memory, before a truncation to offset to in it. It returns
 // a function that completes this, and is called with st held. change and mu are held.
-func (l *Log) unstoreAborted(i int, to int64) (commit func(), err error) {
-	ss := &l.store
+func (lt *logTxns) unstoreAborted(i int, to int64) (commit func(), err error) {
+	ss := lt.store
 	s := ss.segs[i]
 	ss.st.Lock()
-	storedTo, longest := l.txns.storedTo, l.txns.longest
+	storedTo, longest := lt.storedTo, lt.longest
 	ss.st.Unlock()
 	if storedTo <= s.Base {
 		return func() {}, nil
@@ -234,8 +243,8 @@ func (l *Log) unstoreAborted(i int, to int64) (commit func(), err error) {
 	}
 
 	return func() {
-		l.txns.aborted = slices.Concat(producer.EndingIn(list, 0, storedTo), l.txns.aborted)
-		l.txns.storedTo = s.Base
-		l.txns.forgetBefore(ss.start)
+		lt.aborted = slices.Concat(producer.EndingIn(list, 0, storedTo), lt.aborted)
+		lt.storedTo = s.Base
+		lt.forgetBefore(ss.start)
 	}, err
 }

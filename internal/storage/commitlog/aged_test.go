@@ -283,12 +283,12 @@ func TestWhatHasExpiredStaysSoAfterAKill(t *testing.T) {
 			a.fill(10_000)
 		}
 
-		a.d.checkpoints.due, a.l.pending = nil, false
+		a.d.checkpoints.due, a.l.journal.pending = nil, false
 		a.l.ExpireProducers(a.now.Add(2 * time.Hour))
 		a.must(a.d.checkpoints.write(a.d.checkpoints.due))
 
 		a.restart()
-		if n := a.l.prod.Len() + int(a.l.prod.IdleLen()); n > 0 {
+		if n := a.l.producers.table.Len() + int(a.l.producers.table.IdleLen()); n > 0 {
 			t.Errorf("flushed %t: %d producers are known again", flushed, n)
 		}
 	}
@@ -471,7 +471,7 @@ func TestIdleProducersLeaveTheHeap(t *testing.T) {
 	a := newAgedLog(t, DirOptions{}, 1<<30)
 	a.send(batch(t, inTransaction(1, 0, 0), 1, 1, 10))
 	a.producers(1000, 20_000)
-	if n := a.l.prod.Len(); n > defaultHeapProducers {
+	if n := a.l.producers.table.Len(); n > defaultHeapProducers {
 		t.Errorf("%d producers are in the heap", n)
 	}
 	if a.fs.read[producer.IdleExtension] > 0 || a.fs.syncs > 10 {
@@ -480,8 +480,8 @@ func TestIdleProducersLeaveTheHeap(t *testing.T) {
 
 	a.now = a.now.Add(2 * time.Minute)
 	a.d.checkpointFlushed(a.now)
-	if n := a.l.prod.Len(); n != 1 || a.l.counted.heap != 1 || a.l.counted.files != 20_000 {
-		t.Errorf("%d producers are in the heap, and the metrics have %+v", n, a.l.counted)
+	if n := a.l.producers.table.Len(); n != 1 || a.l.producers.counted.heap != 1 || a.l.producers.counted.files != 20_000 {
+		t.Errorf("%d producers are in the heap, and the metrics have %+v", n, a.l.producers.counted)
 	}
 
 	for id := int64(1000); id < 21_000; id += 97 {

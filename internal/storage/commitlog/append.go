@@ -118,14 +118,6 @@ func (l *Log) refuses(o *Options) error {
 	return l.store.refusal(o)
 }
 
-// shut returns an error if the directory is stopping. mu is held.
-func (l *Log) shut() error {
-	if l.sealed || l.deleted() {
-		return code.Errorf(code.KafkaStorageError, "log %s is being closed", l.name())
-	}
-	return nil
-}
-
 // errFull is shared, so that refusing appends costs nothing.
 var errFull = code.Errorf(code.KafkaStorageError, "the disk of the log directory is full; delete data, shorten retention or add space, and appends are accepted again")
 
@@ -153,10 +145,10 @@ func (a *appending) all(entries []*Entry) error {
 	for _, e := range entries {
 		e.Err, e.Duplicate, e.BaseOffset, e.LastOffset, e.AppendTime = nil, false, -1, -1, -1
 	}
-	if err := a.l.shut(); err != nil {
+	if err := a.l.writer.checkOpen(); err != nil {
 		return err
 	}
-	if err := a.l.loadAll(len(entries), func(i int) []byte { return entries[i].Records }, a.now); err != nil {
+	if err := a.l.producers.loadAll(len(entries), func(i int) []byte { return entries[i].Records }, a.now); err != nil {
 		return err
 	}
 
@@ -166,21 +158,21 @@ func (a *appending) all(entries []*Entry) error {
 		mark, next := len(a.sc.undo), a.next
 		first, ok := a.prepare(e)
 		if !ok {
-			a.l.prod.Revert(a.sc.undo[mark:])
+			a.l.producers.table.Revert(a.sc.undo[mark:])
 			a.sc.undo, a.next = a.sc.undo[:mark], next
 			continue
 		}
 		if a.must(e, first) {
 			// The entry starts a new segment. What comes before it is written first, so the entry
 			// is taken out of the producers' state and prepared again.
-			a.l.prod.Revert(a.sc.undo[mark:])
+			a.l.producers.table.Revert(a.sc.undo[mark:])
 			a.sc.undo, a.next = a.sc.undo[:mark], next
 			err := a.write()
 			if err == nil {
 				err = a.roll(next)
 			}
 			if err != nil {
-				a.l.prod.Revert(a.sc.undo)
+				a.l.producers.table.Revert(a.sc.undo)
 				return err
 			}
 			a.prepare(e)
@@ -190,7 +182,7 @@ func (a *appending) all(entries []*Entry) error {
 		a.bytes += len(e.Records)
 	}
 	if err := a.write(); err != nil {
-		a.l.prod.Revert(a.sc.undo)
+		a.l.producers.table.Revert(a.sc.undo)
 		return err
 	}
 	return nil
@@ -225,7 +217,7 @@ func (a *appending) prepare(e *Entry) (first record.Batch, ok bool) {
 				return nil, false
 			}
 			if b.ProducerID() >= 0 {
-				dup, err := a.l.prod.Check(b, e.Guard, e.FromZero)
+				dup, err := a.l.producers.table.Check(b, e.Guard, e.FromZero)
 				if err != nil {
 					e.Err = err
 					return nil, false
@@ -237,7 +229,7 @@ func (a *appending) prepare(e *Entry) (first record.Batch, ok bool) {
 			}
 		}
 		if e.Marker {
-			at, err := a.l.prod.CheckMarker(b, e.Guard, e.NewEpoch)
+			at, err := a.l.producers.table.CheckMarker(b, e.Guard, e.NewEpoch)
 			if err != nil {
 				e.Err = err
 				return nil, false
@@ -250,7 +242,7 @@ func (a *appending) prepare(e *Entry) (first record.Batch, ok bool) {
 		b.SetBaseOffset(a.next)
 		b.SetLeaderEpoch(a.epoch)
 		if b.ProducerID() >= 0 {
-			a.l.prod.Apply(b, a.now, &a.sc.undo)
+			a.l.producers.table.Apply(b, a.now, &a.sc.undo)
 		}
 		if first == nil {
 			first = b
@@ -303,7 +295,7 @@ func (a *appending) write() error {
 	a.flush = l.flusher.noteAppend(a.from, a.next, a.bytes, a.clock, shared) >= a.o.FlushMessages
 	l.store.eps = l.store.eps.Note(a.epoch, a.from)
 	l.store.publish(s, a.sc.pieces, a.now, a.next)
-	l.txns.update(&l.prod)
+	l.txns.update(&l.producers.table)
 	if s.indexFile.Known && s.size-int64(s.indexFile.Last) >= unsavedAtAppend*minIndexInterval {
 		a.unsaved = s
 	}
@@ -323,10 +315,8 @@ func (a *appending) write() error {
 	}
 	a.wrote += int64(a.bytes)
 	l.writer.appended += int64(a.bytes)
-	l.sinceUnit += int64(a.bytes)
-	a.due = a.due || l.sinceUnit >= l.checkpointStep(a.o)
-	l.sinceRecent += int64(a.bytes)
-	a.recent = a.recent || l.sinceRecent >= l.d.opt.recent && l.sinceRecent >= l.recentStep()
+	due, recent := l.journal.noteAppend(int64(a.bytes), a.o)
+	a.due, a.recent = a.due || due, a.recent || recent
 	a.sc.undo = a.sc.undo[:0]
 	a.sc.pieces, a.sc.run = a.sc.pieces[:0], a.sc.run[:0]
 	a.from, a.bytes = a.next, 0
@@ -336,16 +326,16 @@ func (a *appending) write() error {
 // roll starts a new segment at base.
 func (a *appending) roll(base int64) error {
 	a.rolled = true
-	return a.l.roll(base)
+	return a.l.summarizer.roll(base)
 }
 
 // evict keeps the producers in the heap within their limit. It comes last, because an undo points into the heap.
 func (a *appending) evict() {
 	l := a.l
-	if a.wrote > 0 && l.prod.EvictExcess(l.dir().idleFiles()) {
-		l.producersChanged()
+	if a.wrote > 0 && l.producers.table.EvictExcess(l.dir().idleFiles()) {
+		l.producers.changed()
 	}
-	l.countProducers()
+	l.producers.count()
 }
 
 // finish does what follows an append and needs no locks.
@@ -370,7 +360,7 @@ func (a *appending) finish() error {
 		l.d.checkpoints.request(l)
 	}
 	if a.recent {
-		l.noteRecent(1)
+		l.journal.noteRecent(1)
 	}
 	if a.unsaved != nil {
 		l.store.saveIndex(a.unsaved)
@@ -384,16 +374,6 @@ func (a *appending) finish() error {
 		}
 	}
 	return err
-}
-
-// checkpointStep is how far the journal may fall behind. A checkpoint syncs a log of the
-// page-cache class, which otherwise is never synced. This costs 0.1 CPU-s/GiB for data that
-// retention might have deleted before the system wrote it, so there are fewer.
-func (l *Log) checkpointStep(o *Options) int64 {
-	if o.FlushBeforeAck {
-		return l.d.opt.CheckpointBytes
-	}
-	return 4 * l.d.opt.CheckpointBytes
 }
 
 // AppendAsFollower appends batches with the offsets and epochs that the leader gave them.
@@ -428,10 +408,10 @@ func (l *Log) AppendCopied(batches []byte, compacted int64) error {
 
 func (a *appending) follow(batches []byte, compacted int64) error {
 	l := a.l
-	if err := l.shut(); err != nil {
+	if err := l.writer.checkOpen(); err != nil {
 		return err
 	}
-	if err := l.loadAll(1, func(int) []byte { return batches }, a.now); err != nil {
+	if err := l.producers.loadAll(1, func(int) []byte { return batches }, a.now); err != nil {
 		return err
 	}
 
@@ -484,14 +464,14 @@ func (a *appending) follow(batches []byte, compacted int64) error {
 		for p := rest[:n]; len(p) > 0; {
 			c, p2, _ := record.Next(p)
 			if c.ProducerID() >= 0 {
-				l.prod.Apply(c, a.now, &a.sc.undo)
+				l.producers.table.Apply(c, a.now, &a.sc.undo)
 			}
 			p = p2
 		}
 		a.sc.pieces = append(a.sc.pieces, rest[:n])
 		a.bytes, a.from, a.next, a.epoch = n, b.BaseOffset(), end, epoch
 		if err := a.write(); err != nil {
-			l.prod.Revert(a.sc.undo)
+			l.producers.table.Revert(a.sc.undo)
 			return err
 		}
 		rest = r

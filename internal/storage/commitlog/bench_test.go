@@ -302,8 +302,8 @@ func BenchmarkNoteRecent(b *testing.B) {
 			}
 			b.ReportAllocs()
 			for b.Loop() {
-				l.sinceRecent = 1 << 40
-				l.noteRecent(1)
+				l.journal.sinceRecent = 1 << 40
+				l.journal.noteRecent(1)
 			}
 		})
 	}

@@ -70,8 +70,8 @@ func (cp *checkpointer) run(ctx context.Context) {
 // request requests a checkpoint of a log.
 func (cp *checkpointer) request(l *Log) {
 	l.store.st.Lock()
-	requested := l.pending
-	l.pending = true
+	requested := l.journal.pending
+	l.journal.pending = true
 	l.store.st.Unlock()
 	if requested {
 		return
@@ -107,27 +107,27 @@ func (cp *checkpointer) captureAndSync(logs []*Log) (synced []captured, failed e
 	var units []captured
 	var flushers []*logFlusher
 	for _, l := range logs {
-		l.completeSummaries()
-		units = append(units, l.capture())
+		l.summarizer.complete()
+		units = append(units, l.journal.capture())
 		flushers = append(flushers, &l.flusher)
 	}
 
 	errs := map[*logFlusher]error{}
 	cp.writeback.syncTogether(iosched.Sync, flushers, func(lf *logFlusher, err error) { errs[lf] = err })
 
-	for _, c := range units {
-		err := errs[&c.l.flusher]
+	for i, l := range logs {
+		err := errs[&l.flusher]
 		if err == nil {
-			err = c.l.flusher.nameAll()
+			err = l.flusher.nameAll()
 		}
 
 		switch {
 		case err == nil:
-			c.l.store.saveIndexes(unsavedAtCheckpoint)
-			c.l.publishSummaries()
-			synced = append(synced, c)
-		case !c.l.deleted() || cp.err() != nil:
-			c.l.store.markStale()
+			l.store.saveIndexes(unsavedAtCheckpoint)
+			l.summarizer.publish()
+			synced = append(synced, units[i])
+		case !l.deleted() || cp.err() != nil:
+			l.store.markStale()
 			failed = err
 		}
 	}
@@ -148,8 +148,34 @@ func (cp *checkpointer) writeUnits(units []captured) error {
 	err := cp.journal.Write(list)
 	if err != nil {
 		for _, c := range units {
-			c.l.store.markStale()
+			c.log.store.markStale()
 		}
 	}
 	return err
+}
+
+// captured is a unit that is not in the journal yet.
+type captured struct {
+	log *logJournal
+	u   *journal.Unit
+	// base is the one that u amends, or else what it becomes.
+	base *unitBase
+}
+
+// Unit implements journal.Checkpoint.
+func (c captured) Unit() *journal.Unit {
+	if c.log.deleted() {
+		return nil
+	}
+	if c.u.Amends && c.log.journaled.Load() != c.base { // another checkpoint has overtaken this one
+		c.log.store.markStale()
+		return nil
+	}
+	return c.u
+}
+
+// Written implements journal.Checkpoint.
+func (c captured) Written() {
+	c.log.journaled.Store(c.base)
+	c.log.d.metrics.checkpoints.Inc()
 }

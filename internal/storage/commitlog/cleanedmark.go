@@ -15,36 +15,36 @@ import (
 const reachExtension = ".cleaned"
 
 // storeReach makes it durable that a cleaning has used the records before an offset. change is held.
-func (l *Log) storeReach(reach int64) error {
-	if reach <= l.reach {
+func (lc *logCompactor) storeReach(reach int64) error {
+	if reach <= lc.reach {
 		return nil
 	}
 
-	f, err := l.d.fs.Create(l.path(reachName(reach)))
+	f, err := lc.d.fs.Create(lc.path(reachName(reach)))
 	if err == nil {
 		err = f.Close()
 	}
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	if err := l.store.syncNames(); err != nil {
-		return l.wrote(err)
+	if err := lc.store.syncNames(); err != nil {
+		return lc.wrote(err)
 	}
 
-	l.dropReaches(reach)
-	l.reach = reach
+	lc.dropReaches(reach)
+	lc.reach = reach
 	return nil
 }
 
 // dropReaches removes the files for offsets before one. A file that stays only overstates the reach, so errors are ignored.
 // change is held.
-func (l *Log) dropReaches(before int64) {
-	l.reach = 0
+func (lc *logCompactor) dropReaches(before int64) {
+	lc.reach = 0
 
-	stored, _ := l.dir().reaches()
+	stored, _ := lc.dir().reaches()
 	for _, reach := range stored {
 		if reach < before {
-			_ = l.d.fs.Remove(l.path(reachName(reach)))
+			_ = lc.d.fs.Remove(lc.path(reachName(reach)))
 		}
 	}
 }

@@ -17,6 +17,9 @@ type logCompactor struct {
 	*logBase
 	store *segmentStore
 
+	// reach is the greatest offset that storeReach has made durable since the log was opened or reset. The log's change guards it.
+	reach int64
+
 	// The store's st guards these.
 	txns    *txnIndex
 	cleaned cleanState
@@ -166,11 +169,11 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 		return nil, d
 	}
 
-	known, err := l.allProducers()
+	known, err := l.producers.all()
 	if err != nil {
 		return nil, err
 	}
-	aborted, err := l.abortedOverlapping(c.segs[0].Base, c.to, iosched.Bulk)
+	aborted, err := l.txns.abortedOverlapping(c.segs[0].Base, c.to, iosched.Bulk)
 	if err != nil {
 		return nil, err
 	}
@@ -214,7 +217,7 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 // after the last tombstone or marker that it lacks. If the log has changed there since the cleaning began, the error is errDropped.
 // So it is if the log has become a standby, and the cleaning has used records up to an offset, reach, that is no longer final.
 func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []int64, purged, reach int64) error {
-	aborted, err := l.abortedBetween(with.Base, with.Until, iosched.Bulk)
+	aborted, err := l.txns.abortedBetween(with.Base, with.Until, iosched.Bulk)
 	if err != nil {
 		return err
 	}
@@ -231,12 +234,12 @@ func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []
 		return errDropped
 	}
 
-	if err := l.storeReach(reach); err != nil {
+	if err := l.compactor.storeReach(reach); err != nil {
 		return err
 	}
 
 	// The summary comes first, so that no crash finds the segment without it.
-	l.summarizeCleaned(old, with, withoutMarkers(aborted, gone), purged)
+	l.summarizer.summarizeCleaned(old, with, withoutMarkers(aborted, gone), purged)
 	err = l.store.replace(old, with, 0, 0, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()

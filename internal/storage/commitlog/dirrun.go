@@ -109,7 +109,7 @@ func (d *Dir) stop() error {
 func (d *Dir) behind(logs []*Log) (stale []*Log) {
 	for _, l := range logs {
 		l.mu.Lock()
-		forOlder := l.amended && d.forOlderRelease.Load()
+		forOlder := l.journal.amended && d.forOlderRelease.Load()
 		l.mu.Unlock()
 
 		l.store.st.Lock()

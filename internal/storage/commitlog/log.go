@@ -1,13 +1,9 @@
 package commitlog
 
 import (
-	"cmp"
-	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/klamm/klamm/internal/storage/commitlog/journal"
-	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/commitlog/walbinding"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
@@ -15,52 +11,37 @@ import (
 // Log is one partition's log. It is safe for concurrent use. Reads never wait for appends.
 //
 // Its parts own the state. Log decides the order of the changes that concern several of them: appends, truncation and
-// checkpoints. DESIGN.md has the parts, the locks and their order.
+// checkpoints. Each part uses only those above it. DESIGN.md has the parts, the locks and their order.
 type Log struct {
 	logBase
-	store     segmentStore
-	tail      logTail
-	reader    logReader
-	flusher   logFlusher
-	compactor logCompactor
+	store      segmentStore
+	writer     segmentWriter
+	tail       logTail
+	reader     logReader
+	producers  logProducers
+	txns       logTxns
+	flusher    logFlusher
+	compactor  logCompactor
+	journal    logJournal
+	summarizer logSummarizer
 
-	// change allows one change of the segment list at a time. It is taken first and held
-	// across fsyncs. Appends and reads do not need it.
-	change   sync.Mutex
-	surveyed bool  // see survey; change guards it
-	reach    int64 // what storeReach has stored since the log was opened; change guards it
+	// change allows one change of the segment list at a time. It is taken first and held across fsyncs. Appends and reads do not
+	// need it.
+	change sync.Mutex
+	// mu orders appends, so that offsets, bytes and the producers' state have the same order.
+	mu sync.Mutex
 
-	// journaled is the base that the journal has.
-	journaled atomic.Pointer[unitBase]
-
-	mu          sync.Mutex // orders appends, and guards what follows
-	writer      segmentWriter
-	prod        producer.Table
-	sealed      bool     // the directory is stopping; appends are refused
-	sinceUnit   int64    // bytes since the journal's last unit of this log
-	sinceRecent int64    // the same for klamm.recent
-	unread      []unread // for Dir.readUnread
-	// unreplayed are its entries in the last process's write-ahead log, until it is recovered.
+	// unreplayed are its entries in the last process's write-ahead log. It is nil once the log is recovered.
 	unreplayed []walbinding.Entry
-
-	base          *unitBase // of the last checkpoint, or nil if the next one cannot amend it
-	amended       bool      // an older release would have to read segments to complete the journal's unit
-	pace          snapshotPace
-	expiredBefore int64                       // producers have expired whose last append was before this time, in ms
-	repairs       int                         // counts the calls of repairProducers that have replaced the state
-	counted       struct{ heap, files int64 } // producers in the directory's metrics
-
-	// The store's st guards the rest.
-	txns    txnIndex
-	onRoll  func()
-	pending bool // a checkpoint was requested
-	hwKept  bool // the high watermark belongs in journal.WatermarksFile
-	hwMoved bool // and has moved since it was written there
+	// unread is what recovery has taken from klamm.recent without reading it. Afterwards it belongs to Dir.readUnread.
+	unread []unread
+	// onRoll is the function given to OnRoll, or nil. The store's st guards it.
+	onRoll func()
 }
 
 // newLog returns an empty log without files.
 func (d *Dir) newLog(id ID) *Log {
-	l := &Log{logBase: logBase{d: d, id: id}, txns: txnIndex{firstOpen: -1}}
+	l := &Log{logBase: logBase{d: d, id: id}}
 	l.opts.Store(d.options.intern(Options{}))
 
 	base, store := &l.logBase, &l.store
@@ -68,8 +49,30 @@ func (d *Dir) newLog(id ID) *Log {
 	l.writer = segmentWriter{logBase: base, store: store}
 	l.tail = logTail{store: store}
 	l.reader = logReader{logBase: base, store: store, tail: &l.tail}
+	l.producers = logProducers{logBase: base, store: store, mu: &l.mu}
+	l.txns = logTxns{logBase: base, store: store, txnIndex: txnIndex{firstOpen: -1}}
 	l.flusher = logFlusher{logBase: base, store: store, appends: &l.mu, fmu: disk.NewTurn()}
-	l.compactor = logCompactor{logBase: base, store: store, txns: &l.txns}
+	l.compactor = logCompactor{logBase: base, store: store, txns: &l.txns.txnIndex}
+	l.journal = logJournal{
+		logBase:   base,
+		store:     store,
+		writer:    &l.writer,
+		producers: &l.producers,
+		txns:      &l.txns,
+		compactor: &l.compactor,
+		mu:        &l.mu,
+	}
+	l.summarizer = logSummarizer{
+		logBase:   base,
+		store:     store,
+		writer:    &l.writer,
+		producers: &l.producers,
+		txns:      &l.txns,
+		compactor: &l.compactor,
+		journal:   &l.journal,
+		change:    &l.change,
+		mu:        &l.mu,
+	}
 	return l
 }
 
@@ -189,26 +192,6 @@ func (l *Log) StartEpoch(epoch int32) error {
 	return nil
 }
 
-// Producers returns the state of all known producers, sorted by id. It reads those that are idle from the disk.
-func (l *Log) Producers() ([]ProducerState, error) {
-	all, err := l.allProducers()
-	states := make([]ProducerState, len(all))
-	for i := range all {
-		states[i] = all[i].State()
-	}
-	return states, err
-}
-
-// OpenProducers is Producers for those with an open transaction. They are never idle, so it reads nothing from the disk.
-func (l *Log) OpenProducers() []ProducerState {
-	l.mu.Lock()
-	states := l.prod.OpenStates()
-	l.mu.Unlock()
-
-	slices.SortFunc(states, func(a, b ProducerState) int { return cmp.Compare(a.ID, b.ID) })
-	return states
-}
-
 // Size returns the size of the log's segments in bytes.
 func (l *Log) Size() int64 {
 	l.store.st.Lock()
@@ -279,7 +262,7 @@ func (l *Log) state() logState {
 		segmentState: l.store.segmentState,
 		flushed:      l.flusher.flushed,
 		direct:       l.flusher.direct,
-		txns:         l.txns,
+		txns:         l.txns.txnIndex,
 		cleaned:      l.compactor.cleaned,
 	}
 }
@@ -295,7 +278,7 @@ func (l *Log) install(state logState) {
 
 	l.flusher.flushed = state.flushed
 	l.flusher.direct = state.direct
-	l.txns = state.txns
+	l.txns.txnIndex = state.txns
 	l.compactor.cleaned = state.cleaned
 	l.compactor.floor = floor{knownFrom: state.hw}
 }
@@ -303,15 +286,10 @@ func (l *Log) install(state logState) {
 // adopt takes the log's state from a unit of the journal, without opening a file.
 func (l *Log) adopt(u *journal.Unit) {
 	state := l.state()
-	state.restore(u, &l.prod, l.dir())
+	state.restore(u, &l.producers.table, l.dir())
 	l.install(state)
-	l.countProducers()
-
-	l.amended = u.BasePoint >= 0 && (u.BasePoint != u.Point || u.Incomplete())
-	if u.BasePoint >= 0 {
-		l.base = &unitBase{point: u.BasePoint, segs: state.segs, credit: u.Elements()}
-		l.journaled.Store(l.base)
-	}
+	l.producers.count()
+	l.journal.adopt(u)
 }
 
 // recover reads the log above the recovery point of u. If u is nil or out of date, it reads the segments that have no summary.
@@ -330,7 +308,7 @@ func (l *Log) reread(u *journal.Unit) error {
 func (l *Log) newRecovery() *recovery {
 	return &recovery{
 		dir: l.dir(), opts: l.opts.Load(), lost: l.lost,
-		state: l.state(), prod: l.prod, unreplayed: l.unreplayed, unread: l.unread, unsynced: l.sinceUnit,
+		state: l.state(), prod: l.producers.table, unreplayed: l.unreplayed, unread: l.unread, unsynced: l.journal.sinceUnit,
 	}
 }
 
@@ -338,12 +316,12 @@ func (l *Log) recoverWith(r *recovery, u, recent *journal.Unit) error {
 	err := r.run(u, recent)
 
 	// Also after an error, so that close finds the files that were opened.
-	l.prod = r.prod
+	l.producers.table = r.prod
 	l.unreplayed = r.unreplayed
 	l.unread = r.unread
-	l.sinceUnit = r.unsynced
+	l.journal.sinceUnit = r.unsynced
 	l.install(r.state)
-	l.countProducers()
+	l.producers.count()
 	return err
 }
 
@@ -351,13 +329,13 @@ func (l *Log) recoverWith(r *recovery, u, recent *journal.Unit) error {
 // stay as they are: if they could not be read to the end, what follows would look like prepared space.
 func (l *Log) seal() {
 	l.mu.Lock()
-	l.sealed = true
+	l.writer.sealed = true
 	failed, active := l.failure() != nil, l.store.segs.last()
 	if !failed {
 		l.writer.releaseSpace()
 	}
-	if !failed && active != nil && l.prod.EvictMost(l.dir().idleFiles()) { // so that the next start does not load them
-		l.producersChanged()
+	if !failed && active != nil && l.producers.table.EvictMost(l.dir().idleFiles()) { // so that the next start does not load them
+		l.producers.changed()
 	}
 	l.mu.Unlock()
 
@@ -376,7 +354,7 @@ func (l *Log) close() {
 
 	l.tail.drop(false)
 	l.store.close()
-	l.countProducers()
+	l.producers.count()
 }
 
 // RequestFlush requests that everything is made durable that is appended now. onFlush is

@@ -104,7 +104,7 @@ func (d *Dir) beginAppend() {
 // checkpointFlushed requests a checkpoint of every log that has changed or lacks summaries, and needs no fsync for it.
 func (d *Dir) checkpointFlushed(now time.Time) {
 	for l := range d.all() {
-		l.evictIdle(now)
+		l.producers.evictIdle(now)
 
 		l.store.st.Lock()
 		due := l.store.made && l.flusher.flushed == l.store.end && (l.store.stale || l.store.needsSummaries())

@@ -114,7 +114,7 @@ func (d *Dir) lookAtDamage(l *Log) (*Log, error) {
 	}
 	if ok {
 		l.mu.Lock()
-		u := l.unit()
+		u := l.journal.unit()
 		l.mu.Unlock()
 		l.close()
 		l = d.newLog(u.ID)

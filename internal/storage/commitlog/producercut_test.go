@@ -69,7 +69,7 @@ func TestATruncationKeepsTheSequenceThatOnlyAnIdleFileHas(t *testing.T) {
 	write(0, "kept")
 	write(1, "replaced")
 	appendOne(t, l, keyed(t, plain(), "other", []byte("v")), true)
-	l.evictIdle(time.Now().Add(time.Hour))
+	l.producers.evictIdle(time.Now().Add(time.Hour))
 
 	// The heap forgets sequence number 1, and compaction removes its batch.
 	for i := range int32(2 * producer.RememberedBatches) {

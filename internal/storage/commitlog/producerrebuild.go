@@ -21,11 +21,11 @@ type origin struct {
 }
 
 // origins yields the log's snapshots at or before offset to, latest first. mu is held.
-func (l *Log) origins(to int64) iter.Seq2[origin, error] {
-	if noted, ok := l.journalOrigin(to); ok {
-		return l.store.origins(l.store.segs, to, &noted)
+func (lp *logProducers) origins(to int64) iter.Seq2[origin, error] {
+	if noted, ok := lp.journalOrigin(to); ok {
+		return lp.store.origins(lp.store.segs, to, &noted)
 	}
-	return l.store.origins(l.store.segs, to, nil)
+	return lp.store.origins(lp.store.segs, to, nil)
 }
 
 // origins yields the snapshots of segs at or before offset to, latest first. noted is the journal's, or nil. The last one is at
@@ -57,68 +57,68 @@ func (ss *segmentStore) origins(segs segmentList, to int64, noted *origin) iter.
 
 // journalOrigin returns the snapshot in the journal, if the log still has its place and that is not after offset to. A follower
 // mostly truncates right after a start, so this spares it the rest of a large segment.
-func (l *Log) journalOrigin(to int64) (origin, bool) {
-	u, err := l.d.journal.Unit(l.name())
+func (lp *logProducers) journalOrigin(to int64) (origin, bool) {
+	u, err := lp.d.journal.Unit(lp.name())
 	if err != nil || u == nil || u.Point > to || len(u.Segments) == 0 {
 		return origin{}, false
 	}
 
 	// A truncation before the unit's point has removed its last segment or shortened it, and a shortened one never grows again.
 	last := u.Segments[len(u.Segments)-1]
-	i := l.store.segs.search(last.Base)
-	if i < 0 || l.store.segs[i].SegmentID != last.SegmentID || l.store.segs[i].size < last.Size {
+	i := lp.store.segs.search(last.Base)
+	if i < 0 || lp.store.segs[i].SegmentID != last.SegmentID || lp.store.segs[i].size < last.Size {
 		return origin{}, false
 	}
 	return origin{Snapshot: summaryfile.Snapshot{Producers: u.Producers, Idle: u.Idle}, segment: i, pos: last.Size, offset: u.Point}, true
 }
 
-// truncatedProducers returns a function that takes the producers' state back to offset to. Nothing changes before it is called,
+// prepareTruncate returns a function that takes the producers' state back to offset to. Nothing changes before it is called,
 // so a truncation that fails leaves the state as it was. mu is held.
-func (l *Log) truncatedProducers(to int64) (commit func(), err error) {
-	if !l.prod.Damaged() && !l.prod.IdleReaches(to) {
+func (lp *logProducers) prepareTruncate(to int64) (commit func(), err error) {
+	if !lp.table.Damaged() && !lp.table.IdleReaches(to) {
 		// Only the producers that the cut leaves inexact are replayed. So the others stay as they are, or expired.
-		earlier, err := l.replayProducers(to, l.prod.InexactAt(to))
+		earlier, err := lp.replaySome(to, lp.table.InexactAt(to))
 		if err == nil {
-			err = l.prod.PreferIdle(l.dir().idleFiles(), earlier)
+			err = lp.table.PreferIdle(lp.dir().idleFiles(), earlier)
 		}
 		if err != nil {
 			return nil, err
 		}
-		if !earlier.Damaged() && !l.prod.Damaged() {
-			return func() { l.prod.Cut(to, earlier) }, nil
+		if !earlier.Damaged() && !lp.table.Damaged() {
+			return func() { lp.table.Cut(to, earlier) }, nil
 		}
 	}
 
-	return l.rebuiltProducers(to)
+	return lp.prepareRebuild(to)
 }
 
-// rebuiltProducers is truncatedProducers for all producers, including those that have expired since offset to. mu is held.
-func (l *Log) rebuiltProducers(to int64) (commit func(), err error) {
-	rebuilt, err := l.rebuildProducers(to)
-	return func() { l.replaceProducers(rebuilt) }, err
+// prepareRebuild is prepareTruncate for all producers, including those that have expired since offset to. mu is held.
+func (lp *logProducers) prepareRebuild(to int64) (commit func(), err error) {
+	rebuilt, err := lp.rebuild(to)
+	return func() { lp.replace(rebuilt) }, err
 }
 
-// replayProducers returns a state whose heap has only the producers with these ids, as they were at offset to. mu is held.
-func (l *Log) replayProducers(to int64, ids map[int64]bool) (*producer.Table, error) {
+// replaySome returns a state whose heap has only the producers with these ids, as they were at offset to. mu is held.
+func (lp *logProducers) replaySome(to int64, ids map[int64]bool) (*producer.Table, error) {
 	s := new(producer.Table)
 	if len(ids) == 0 {
 		return s, nil
 	}
 
-	for from, err := range l.origins(to) {
+	for from, err := range lp.origins(to) {
 		if err != nil {
-			return nil, l.readError(err)
+			return nil, lp.readError(err)
 		}
 
 		s.Restore(from.Producers, from.Idle)
-		s.HideExpired(l.expiredBefore)
+		s.HideExpired(lp.expiredBefore)
 		for id := range ids {
-			if err := s.Load(l.dir().idleFiles(), id, 0); err != nil {
+			if err := s.Load(lp.dir().idleFiles(), id, 0); err != nil {
 				return nil, err
 			}
 		}
 
-		err = l.replayFrom(from, to, func(b record.Batch, appended int64) error {
+		err = lp.replayFrom(from, to, func(b record.Batch, appended int64) error {
 			if ids[b.ProducerID()] {
 				s.Apply(b, appended, nil)
 			}
@@ -130,82 +130,82 @@ func (l *Log) replayProducers(to int64, ids map[int64]bool) (*producer.Table, er
 	panic("commitlog: a log has no origin")
 }
 
-// rebuildProducers returns the whole state at offset to, from the latest snapshot whose files are intact. mu is held.
-func (l *Log) rebuildProducers(to int64) (*producer.Table, error) {
-	s, from, err := l.restoreProducers(l.origins(to))
+// rebuild returns the whole state at offset to, from the latest snapshot whose files are intact. mu is held.
+func (lp *logProducers) rebuild(to int64) (*producer.Table, error) {
+	s, from, err := lp.restore(lp.origins(to))
 	if err != nil {
 		return nil, err
 	}
 
-	return s, l.replayFrom(from, to, func(b record.Batch, appended int64) error {
-		err := s.Replay(l.dir().idleFiles(), b, appended)
+	return s, lp.replayFrom(from, to, func(b record.Batch, appended int64) error {
+		err := s.Replay(lp.dir().idleFiles(), b, appended)
 		s.TakeEnded() // the log has them
 		return err
 	})
 }
 
-// restoreProducers returns the first of some origins whose files are intact, and the state there. mu is held.
-func (l *Log) restoreProducers(origins iter.Seq2[origin, error]) (*producer.Table, origin, error) {
+// restore returns the first of some origins whose files are intact, and the state there. mu is held.
+func (lp *logProducers) restore(origins iter.Seq2[origin, error]) (*producer.Table, origin, error) {
 	good := map[int64]int64{} // of damaged files: the size up to which references may be right
 	for from, err := range origins {
 		if err != nil {
-			return nil, from, l.readError(err)
+			return nil, from, lp.readError(err)
 		}
 
 		s := new(producer.Table)
 		s.Restore(from.Producers, from.Idle)
-		if intact, err := s.CheckIdle(l.dir().idleFiles(), l.expiryTime(), good); intact || err != nil {
+		if intact, err := s.CheckIdle(lp.dir().idleFiles(), lp.expiryTime(), good); intact || err != nil {
 			return s, from, err
 		}
 	}
 	panic("commitlog: a log has no origin without files")
 }
 
-// repairProducers builds the producers' state again after a file could not be read. A power failure can cause that, because
+// repair builds the producers' state again after a file could not be read. A power failure can cause that, because
 // the files are not synced. mu is held.
-func (l *Log) repairProducers() error {
-	if err := l.Failed(); err != nil {
+func (lp *logProducers) repair() error {
+	if err := lp.Failed(); err != nil {
 		return err
 	}
 
-	l.prod.DropExpiredDamage(l.expiryTime())
-	if !l.prod.Damaged() {
-		l.producersChanged()
+	lp.table.DropExpiredDamage(lp.expiryTime())
+	if !lp.table.Damaged() {
+		lp.changed()
 		return nil
 	}
 
-	l.logger().Warn("a file with the state of idle producers is missing or damaged; the state is read from the log again, "+
+	lp.logger().Warn("a file with the state of idle producers is missing or damaged; the state is read from the log again, "+
 		"but a retry of a batch that the log has deleted since may be written twice",
-		"event", "producers_rebuilt", "directory", l.path(""))
-	rebuilt, err := l.rebuildProducers(l.store.end)
+		"event", "producers_rebuilt", "directory", lp.path(""))
+	rebuilt, err := lp.rebuild(lp.store.end)
 	if err != nil {
 		return err
 	}
 
-	l.replaceProducers(rebuilt)
-	l.producersChanged()
-	l.repairs++
+	lp.replace(rebuilt)
+	lp.changed()
+	lp.repairs++
 	return nil
 }
 
-// replaceProducers takes over another state, and deletes the files that it does not need. mu is held.
-func (l *Log) replaceProducers(with *producer.Table) {
-	old := l.prod.IdleRefs()
-	l.prod = *with
-	l.expireProducers(l.expiredBefore)
-	l.prod.RemoveUnused(l.dir().idleFiles(), old)
+// replace takes over another state, and deletes the files that it does not need. mu is held.
+func (lp *logProducers) replace(with *producer.Table) {
+	old := lp.table.IdleRefs()
+	lp.table = *with
+	lp.expire(lp.expiredBefore)
+	lp.table.RemoveUnused(lp.dir().idleFiles(), old)
 }
 
 // visitor gets a batch, and the time of the last append to its segment.
 type visitor func(b record.Batch, appended int64) error
 
 // replayFrom calls visit for the batches from an origin up to offset to, and skips damage. mu is held.
-func (l *Log) replayFrom(from origin, to int64, visit visitor) error {
-	return l.store.replay(l.store.segs[from.segment:], from, to, iosched.Foreground, visit, func(*Damage) error {
-		l.store.st.Lock()
-		defer l.store.st.Unlock()
+func (lp *logProducers) replayFrom(from origin, to int64, visit visitor) error {
+	return lp.store.replay(lp.store.segs[from.segment:], from, to, iosched.Foreground, visit, func(*Damage) error {
+		lp.store.st.Lock()
+		defer lp.store.st.Unlock()
 
-		l.store.replaySkipped = true
+		lp.store.replaySkipped = true
 		return nil
 	})
 }
@@ -289,10 +289,42 @@ func (ss *segmentStore) replaySegment(
 }
 
 // expiryTime returns the time before which a producer's last append has to be for it to have expired now.
-func (l *Log) expiryTime() int64 {
-	before := l.expiredBefore
-	if ms := l.opts.Load().ProducerExpirationMs; ms > 0 {
-		before = max(before, l.Now().UnixMilli()-ms)
+func (lp *logProducers) expiryTime() int64 {
+	before := lp.expiredBefore
+	if ms := lp.opts.Load().ProducerExpirationMs; ms > 0 {
+		before = max(before, lp.Now().UnixMilli()-ms)
 	}
 	return before
+}
+
+// stableAt returns the last stable offset that the log had when it ended at offset to. mu is held.
+func (lp *logProducers) stableAt(to int64) (int64, error) {
+	for from, err := range lp.origins(to) {
+		if err != nil {
+			return 0, lp.readError(err)
+		}
+
+		open := map[int64]int64{} // a snapshot has all open transactions in its heap
+		for _, p := range from.Producers {
+			if delete(open, p.ID); p.TxnStart >= 0 {
+				open[p.ID] = p.TxnStart
+			}
+		}
+
+		err := lp.replayFrom(from, to, func(b record.Batch, _ int64) error {
+			switch _, isOpen := open[b.ProducerID()]; {
+			case b.IsControl():
+				delete(open, b.ProducerID())
+			case b.IsTransactional() && !isOpen:
+				open[b.ProducerID()] = b.BaseOffset()
+			}
+			return nil
+		})
+
+		for _, start := range open {
+			to = min(to, start)
+		}
+		return to, err
+	}
+	panic("commitlog: a log has no origin")
 }

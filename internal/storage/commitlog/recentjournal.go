@@ -12,7 +12,7 @@ import (
 func (d *Dir) renewRecent() error {
 	return d.recent.Reset(func(yield func(*journal.Unit) bool) {
 		for _, l := range d.found {
-			if l.failure() == nil && l.sinceUnit >= l.recentStep()/recentPart && !yield(l.unit()) {
+			if l.failure() == nil && l.journal.sinceUnit >= l.journal.recentStep()/recentPart && !yield(l.journal.unit()) {
 				return
 			}
 		}
@@ -23,12 +23,12 @@ func (d *Dir) renewRecent() error {
 //
 // A note takes 2 us, which is 2 ms for each GiB, and half a us more for each producer
 // (BenchmarkNoteRecent).
-func (l *Log) recentStep() int64 {
-	l.store.st.Lock()
-	elements := l.prod.Len() + l.prod.IdleFiles() + len(l.store.segs) + len(l.txns.aborted)/4
-	l.store.st.Unlock()
+func (lj *logJournal) recentStep() int64 {
+	lj.store.st.Lock()
+	elements := lj.producers.table.Len() + lj.producers.table.IdleFiles() + len(lj.store.segs) + len(lj.txns.aborted)/4
+	lj.store.st.Unlock()
 
-	return l.d.opt.recent + int64(elements)*l.d.opt.recent/16
+	return lj.d.opt.recent + int64(elements)*lj.d.opt.recent/16
 }
 
 // recentPart is the part of recentStep that is worth a note at certain times, and less is not.
@@ -41,27 +41,27 @@ func (d *Dir) noteRecents() {
 		// A busy log may be waiting for a slow disk. It must not hold up the others, and has its turn next time.
 		if l.mu.TryLock() {
 			l.mu.Unlock()
-			l.noteRecent(recentPart)
+			l.journal.noteRecent(recentPart)
 		}
 	}
 }
 
 // noteRecent notes what the log contains, if this part of recentStep was appended since the last time.
-func (l *Log) noteRecent(part int64) {
-	if !l.d.recent.Enabled() {
+func (lj *logJournal) noteRecent(part int64) {
+	if !lj.d.recent.Enabled() {
 		return
 	}
 
-	l.mu.Lock()
-	if l.sinceRecent < l.recentStep()/part {
-		l.mu.Unlock()
+	lj.mu.Lock()
+	if lj.sinceRecent < lj.recentStep()/part {
+		lj.mu.Unlock()
 		return
 	}
-	u := l.unit()
-	l.sinceRecent = 0
-	l.mu.Unlock()
+	u := lj.unit()
+	lj.sinceRecent = 0
+	lj.mu.Unlock()
 
-	l.d.recent.Note(u, l.deleted)
+	lj.d.recent.Note(u, lj.deleted)
 }
 
 // unread is a part of a segment that klamm.recent describes and the journal does not.

@@ -95,10 +95,10 @@ func TestADeletedTopicLeavesNothingToItsSuccessor(t *testing.T) {
 		t.Fatal(err)
 	}
 	fill(t, l, 5000, 100) // as many as before
-	want := l.prod.Snapshot()[0]
+	want := l.producers.table.Snapshot()[0]
 	_ = d.Close()
 	_, l, _ = restart(t, m, Options{})
-	if got := l.prod.Snapshot(); len(got) != 1 || got[0].ID != 7 || got[0].Batches != want.Batches {
+	if got := l.producers.table.Snapshot(); len(got) != 1 || got[0].ID != 7 || got[0].Batches != want.Batches {
 		t.Errorf("producer %+v, want %+v", got, want)
 	}
 }
@@ -153,17 +153,17 @@ func TestWhatIsNotInTheLogIsNotBelieved(t *testing.T) {
 func TestABusyLogDoesNotHoldUpTheNotesOfItsDirectory(t *testing.T) {
 	_, d, l := memLog(t, Options{})
 	appendOne(t, l, batch(t, plain(), 1, 2, 10), true)
-	l.sinceRecent = l.recentStep()
+	l.journal.sinceRecent = l.journal.recentStep()
 
 	l.mu.Lock() // as a truncation does while it waits for a flush
 	d.noteRecents()
 	l.mu.Unlock()
-	if l.sinceRecent == 0 {
+	if l.journal.sinceRecent == 0 {
 		t.Fatal("the log was noted while it was busy")
 	}
 
 	d.noteRecents()
-	if l.sinceRecent != 0 {
+	if l.journal.sinceRecent != 0 {
 		t.Fatal("the log has not had its turn")
 	}
 }

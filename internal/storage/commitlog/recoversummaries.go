@@ -81,7 +81,7 @@ func (r *recovery) adoptSummary(head *summaryfile.Head) error {
 		}
 	}
 
-	txns.store(head.End)
+	txns.moveToSummaries(head.End)
 	txns.longest = max(txns.longest, head.Longest)
 	return nil
 }

@@ -183,7 +183,7 @@ func (d *Dir) finish(l *Log) *journal.Unit {
 		}
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		return l.unit()
+		return l.journal.unit()
 	}
 	u, err := d.journal.Unit(l.name())
 	if err != nil {

@@ -1,10 +1,10 @@
 package commitlog
 
 import (
-	"math"
 	"context"
 	"errors"
 	"io"
+	"math"
 	"slices"
 
 	"github.com/klamm/klamm/internal/protocol/record"
@@ -384,7 +384,7 @@ func (l *Log) rollBefore(offset int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if err := errors.Join(l.Failed(), l.shut()); err != nil {
+	if err := errors.Join(l.Failed(), l.writer.checkOpen()); err != nil {
 		return err
 	}
 
@@ -394,7 +394,7 @@ func (l *Log) rollBefore(offset int64) error {
 			return l.wrote(err)
 		}
 	case last.Base < min(offset, l.store.end):
-		return l.roll(l.store.end)
+		return l.summarizer.roll(l.store.end)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ func (r *repair) commit() error {
 	with.appended = r.appended()
 
 	// Without the summary, which may have been about the damaged bytes, the next reader finds them in the new segment.
-	aborted, abortedErr := l.abortedBetween(with.Base, with.Until, iosched.Bulk)
+	aborted, abortedErr := l.txns.abortedBetween(with.Base, with.Until, iosched.Bulk)
 
 	var replayed *replay
 	if r.state.lacksState(with.Base, with.Until) || r.state.replaySkipped {
@@ -48,7 +48,7 @@ func (r *repair) commit() error {
 
 	with.summary = summaryMissing
 	if replayed == nil && abortedErr == nil && len(r.old) > 0 {
-		l.summarizeCleaned(r.old, with, r.withoutLostMarkers(aborted), r.purged)
+		l.summarizer.summarizeCleaned(r.old, with, r.withoutLostMarkers(aborted), r.purged)
 	}
 
 	err := ss.replace(r.old, with, 0, 0, func() {
@@ -131,9 +131,9 @@ func (r *repair) swapped(segs segmentList) segmentList {
 func (r *repair) publish(replayed *replay) {
 	l, ss, with := r.log, &r.log.store, r.out.with
 	if replayed != nil {
-		l.replaceProducers(replayed.producers)
-		l.prod.EvictExcess(l.dir().idleFiles())
-		l.producersChanged()
+		l.producers.replace(replayed.producers)
+		l.producers.table.EvictExcess(l.dir().idleFiles())
+		l.producers.changed()
 	}
 
 	ss.st.Lock()
@@ -152,7 +152,7 @@ func (r *repair) publish(replayed *replay) {
 	l.compactor.cleaned.purges.purged(r.purged)
 	l.txns.aborted = r.withoutLostMarkers(l.txns.aborted)
 	if replayed != nil {
-		replayed.publish(&ss.segmentState, &l.txns)
+		replayed.publish(&ss.segmentState, &l.txns.txnIndex)
 	}
 }
 
@@ -216,7 +216,7 @@ func (r *repair) replay() (*replay, error) {
 	segs := r.swapped(r.state.segs)
 
 	l.mu.Lock()
-	table, from, err := l.restoreProducers(l.store.origins(segs, with.Base, nil))
+	table, from, err := l.producers.restore(l.store.origins(segs, with.Base, nil))
 	l.mu.Unlock()
 	if err != nil {
 		return nil, err

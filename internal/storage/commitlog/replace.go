@@ -11,7 +11,7 @@ import (
 
 // Truncate removes all records from offset to on. If to is inside a batch, the whole batch is
 // removed. Leader epochs and producers are truncated too, epochs even if to is the end of the log.
-func (l *Log) Truncate(to int64) error { return l.truncateWith(to, l.truncatedProducers) }
+func (l *Log) Truncate(to int64) error { return l.truncateWith(to, l.producers.prepareTruncate) }
 
 // producersAt returns a function that takes the producers' state back to offset to. mu is held.
 type producersAt func(to int64) (commit func(), err error)
@@ -62,7 +62,7 @@ func (l *Log) truncate(to int64, producers producersAt) error {
 	if err != nil {
 		return err
 	}
-	unstore, err := l.unstoreAborted(i, at)
+	unstore, err := l.txns.unstoreAborted(i, at)
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (l *Log) truncate(to int64, producers producersAt) error {
 	l.tail.drop(false)
 	err = l.store.replace(old, with, 0, 0, func() {
 		cutProducers()
-		l.producersChanged()
+		l.producers.changed()
 
 		l.store.st.Lock()
 		defer l.store.st.Unlock()
@@ -102,7 +102,7 @@ func (l *Log) truncate(to int64, producers producersAt) error {
 			_ = h.f.Truncate(pos)
 			h.release()
 		}
-		l.summarizeLast(s)
+		l.summarizer.summarizeLast(s)
 	}
 	if end >= l.store.start {
 		return nil
@@ -126,7 +126,7 @@ func (l *Log) endAt(at int64) {
 	l.flusher.truncate(at)
 	l.compactor.cleaned.truncate(at)
 	l.compactor.floor.truncate(at)
-	l.txns.truncate(at, &l.prod)
+	l.txns.truncate(at, &l.producers.table)
 	l.reader.hints = nil
 }
 
@@ -154,7 +154,7 @@ func (l *Log) ResetWith(offset int64, seed Seed) error {
 	if err := l.writer.makeDir(); err != nil {
 		return l.wrote(err)
 	}
-	return l.withSeed(offset, seed, func() error { return l.reset(offset, known) })
+	return l.producers.withSeed(offset, seed, func() error { return l.reset(offset, known) })
 }
 
 // reset implements ResetWith. change, mu and fmu are held.
@@ -167,15 +167,15 @@ func (l *Log) reset(offset int64, known []producer.Producer) error {
 	return l.store.replace(l.store.segs, nil, offset, gen, func() {
 		var seeded producer.Table
 		seeded.Restore(known, nil)
-		l.replaceProducers(&seeded)
-		l.producersChanged()
-		l.dropReaches(math.MaxInt64)
+		l.producers.replace(&seeded)
+		l.producers.changed()
+		l.compactor.dropReaches(math.MaxInt64)
 		l.store.st.Lock()
 		defer l.store.st.Unlock()
 		l.store.segs, l.store.eps = nil, nil
 		l.store.gen = gen
 		l.store.start = offset
-		l.txns = txnIndex{}
+		l.txns.txnIndex = txnIndex{}
 		l.endAt(offset)
 		l.flusher.flushed, l.store.hw = offset, offset
 	})
@@ -207,7 +207,7 @@ func (l *Log) AdvanceStart(offset int64) error {
 		return l.startAt(offset, nil)
 	}
 	first := segs[len(old)].Base
-	return l.withSeed(first, l.SeedAt(first), func() error { return l.startAt(offset, old) })
+	return l.producers.withSeed(first, l.SeedAt(first), func() error { return l.startAt(offset, old) })
 }
 
 // startAt implements AdvanceStart. old are the segments before offset. change is held.
@@ -243,7 +243,7 @@ func (l *Log) sealIfEmptied(start int64) error {
 	if n == 0 || l.store.segs[n-1].size < worthBytes || start != l.store.end {
 		return nil
 	}
-	return l.roll(l.store.end)
+	return l.summarizer.roll(l.store.end)
 }
 
 // retain deletes the segments that retention no longer protects, and seals an active segment that
@@ -274,7 +274,7 @@ func (l *Log) expired(o *Options, ms int64) (int64, error) {
 		// Only the broker's clock can end the active segment. Otherwise a producer with a
 		// wrong clock could delete records that nobody had time to read.
 		if s := l.store.segs[n-1]; s.size > 0 && l.store.end <= hw && ms-s.appended > o.RetentionMs {
-			if err := l.roll(l.store.end); err != nil {
+			if err := l.summarizer.roll(l.store.end); err != nil {
 				return 0, err
 			}
 		}

@@ -16,7 +16,7 @@ func (d *Dir) LogFailures() <-chan struct{} { return d.logFailed }
 func (l *Log) Retry() error {
 	l.mu.Lock()
 	l.store.st.Lock()
-	retry := errors.As(l.failure(), new(retryable)) && !l.deleted() && !l.sealed && len(l.store.segs) > 0
+	retry := errors.As(l.failure(), new(retryable)) && !l.deleted() && !l.writer.sealed && len(l.store.segs) > 0
 	l.store.st.Unlock()
 	if retry && l.d.Err() == nil && l.writer.writable() {
 		l.store.st.Lock()

@@ -1,10 +1,6 @@
 package commitlog
 
-import (
-	"slices"
-
-	"github.com/klamm/klamm/internal/protocol/record"
-)
+import "slices"
 
 // Prefix describes the part of a log before an offset, which is what Rewind would leave.
 type Prefix struct {
@@ -54,41 +50,9 @@ func (l *Log) Prefix(to int64) (Prefix, error) {
 
 	p.Stable = p.End
 	if p.Compacted > 0 || l.opts.Load().Tiered {
-		p.Stable, err = l.stableAt(p.End)
+		p.Stable, err = l.producers.stableAt(p.End)
 	}
 	return p, err
-}
-
-// stableAt returns the last stable offset that the log had when it ended at offset to. mu is held.
-func (l *Log) stableAt(to int64) (int64, error) {
-	for from, err := range l.origins(to) {
-		if err != nil {
-			return 0, l.readError(err)
-		}
-
-		open := map[int64]int64{} // a snapshot has all open transactions in its heap
-		for _, p := range from.Producers {
-			if delete(open, p.ID); p.TxnStart >= 0 {
-				open[p.ID] = p.TxnStart
-			}
-		}
-
-		err := l.replayFrom(from, to, func(b record.Batch, _ int64) error {
-			switch _, isOpen := open[b.ProducerID()]; {
-			case b.IsControl():
-				delete(open, b.ProducerID())
-			case b.IsTransactional() && !isOpen:
-				open[b.ProducerID()] = b.BaseOffset()
-			}
-			return nil
-		})
-
-		for _, start := range open {
-			to = min(to, start)
-		}
-		return to, err
-	}
-	panic("commitlog: a log has no origin")
 }
 
 // Hold stops compaction and uploads until the next truncation. Without it, they could spoil the prefix after Prefix has
@@ -101,4 +65,4 @@ func (l *Log) Hold() {
 
 // Rewind is Truncate for an offset that may be far below the high watermark. The transactions that were open there are open
 // again, even if their producers have expired since.
-func (l *Log) Rewind(to int64) error { return l.truncateWith(to, l.rebuiltProducers) }
+func (l *Log) Rewind(to int64) error { return l.truncateWith(to, l.producers.prepareRebuild) }

@@ -30,7 +30,7 @@ var errSeed = errors.New("the producers' state is damaged, or a newer release wr
 
 // SeedAt returns the seed for a log that begins at offset, or nil if no producer has a remembered batch before it.
 func (l *Log) SeedAt(offset int64) Seed {
-	all, err := l.allProducers()
+	all, err := l.producers.all()
 	if err != nil {
 		l.dir().warnOfLostSeed(offset, err)
 	}
@@ -66,49 +66,49 @@ func seedName(offset int64) string { return fmt.Sprintf("%020d%s", offset, seedE
 
 // withSeed runs remove, which deletes the segments before offset, and leaves the log with a seed for that offset. The seed is
 // stored first, so that a crash finds one or the other. change is held.
-func (l *Log) withSeed(offset int64, seed Seed, remove func() error) error {
-	err := l.storeSeed(offset, seed)
+func (lp *logProducers) withSeed(offset int64, seed Seed, remove func() error) error {
+	err := lp.storeSeed(offset, seed)
 	full := errors.Is(err, disk.ErrFull)
 	if err != nil && !full {
-		return l.wrote(err)
+		return lp.wrote(err)
 	}
 
 	if err := remove(); err != nil {
 		return err
 	}
-	l.dropSeeds(offset, seed)
+	lp.dropSeeds(offset, seed)
 	if !full {
 		return nil
 	}
 
 	// Deleting segments is what makes room, so it could not wait for the seed.
-	switch err := l.storeSeed(offset, seed); {
+	switch err := lp.storeSeed(offset, seed); {
 	case errors.Is(err, disk.ErrFull):
-		l.dir().warnOfLostSeed(offset, err)
+		lp.dir().warnOfLostSeed(offset, err)
 	case err != nil:
-		return l.wrote(err)
+		return lp.wrote(err)
 	}
 	return nil
 }
 
 // storeSeed makes a seed durable, if there is one.
-func (l *Log) storeSeed(offset int64, seed Seed) error {
+func (lp *logProducers) storeSeed(offset int64, seed Seed) error {
 	if len(seed) == 0 {
 		return nil
 	}
 
-	if err := disk.PutFile(l.d.fs, l.path(seedName(offset)), seed, disk.File.Sync); err != nil {
+	if err := disk.PutFile(lp.d.fs, lp.path(seedName(offset)), seed, disk.File.Sync); err != nil {
 		return err
 	}
-	return l.store.syncNames()
+	return lp.store.syncNames()
 }
 
 // dropSeeds removes all seeds except the given one, which may be empty. One that stays does no harm, so errors are ignored.
-func (l *Log) dropSeeds(offset int64, seed Seed) {
-	list, _ := l.d.fs.List(l.path(""))
+func (lp *logProducers) dropSeeds(offset int64, seed Seed) {
+	list, _ := lp.d.fs.List(lp.path(""))
 	for _, e := range list {
 		if strings.HasSuffix(e.Name(), seedExtension) && (len(seed) == 0 || e.Name() != seedName(offset)) {
-			_ = l.d.fs.Remove(l.path(e.Name()))
+			_ = lp.d.fs.Remove(lp.path(e.Name()))
 		}
 	}
 }

@@ -1,6 +1,13 @@
 package commitlog
 
-import "github.com/klamm/klamm/internal/storage/commitlog/producer"
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/storage/commitlog/producer"
+)
 
 // ProducerState is the state of an idempotent or transactional producer (KIP-360, KIP-664).
 type ProducerState = producer.State
@@ -18,22 +25,69 @@ func (l *Log) Transaction(producer int64, epoch int16) (open bool, g Guard) {
 	defer l.mu.Unlock()
 
 	// If this fails, the producer counts as unknown. The append then reports the error, or finds that the guard does not hold.
-	if l.prod.IdleFiles() > 0 {
-		_ = l.loadProducer(producer, l.Now().UnixMilli())
+	if l.producers.table.IdleFiles() > 0 {
+		_ = l.producers.load(producer, l.Now().UnixMilli())
 	}
-	return l.prod.Transaction(producer, epoch)
+	return l.producers.table.Transaction(producer, epoch)
 }
 
 // OpenTransactions returns the transactions that have not ended, oldest first.
 func (l *Log) OpenTransactions() (list []OpenTransaction) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.prod.OpenTransactions()
+	return l.producers.table.OpenTransactions()
 }
 
 // OpenTransaction returns a producer's transaction that has not ended, if it has one.
 func (l *Log) OpenTransaction(producer int64) (OpenTransaction, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.prod.OpenTransaction(producer)
+	return l.producers.table.OpenTransaction(producer)
+}
+
+// ExpireProducers forgets producers that were silent for longer than
+// Options.ProducerExpirationMs and have no open transaction.
+func (l *Log) ExpireProducers(now time.Time) {
+	if ms := l.opts.Load().ProducerExpirationMs; ms > 0 {
+		l.forgetProducers(now.UnixMilli() - ms)
+	}
+}
+
+// ForgetProducers forgets the producers that have appended until now, unless they have an open transaction.
+func (l *Log) ForgetProducers(now time.Time) { l.forgetProducers(now.UnixMilli() + 1) }
+
+func (l *Log) forgetProducers(before int64) {
+	l.mu.Lock()
+	expired := !l.deleted() && l.producers.expire(before)
+	l.mu.Unlock()
+	if !expired {
+		return
+	}
+
+	// A crash must not bring them back. That is not worth an fsync of the segments, so klamm.recent has to do for those.
+	if b := l.Bounds(); b.Flushed == b.End {
+		l.d.checkpoints.request(l)
+	} else {
+		l.journal.noteRecent(math.MaxInt64)
+	}
+}
+
+// Producers returns the state of all known producers, sorted by id. It reads those that are idle from the disk.
+func (l *Log) Producers() ([]ProducerState, error) {
+	all, err := l.producers.all()
+	states := make([]ProducerState, len(all))
+	for i := range all {
+		states[i] = all[i].State()
+	}
+	return states, err
+}
+
+// OpenProducers is Producers for those with an open transaction. They are never idle, so it reads nothing from the disk.
+func (l *Log) OpenProducers() []ProducerState {
+	l.mu.Lock()
+	states := l.producers.table.OpenStates()
+	l.mu.Unlock()
+
+	slices.SortFunc(states, func(a, b ProducerState) int { return cmp.Compare(a.ID, b.ID) })
+	return states
 }

@@ -60,8 +60,8 @@ func coalesced(ended []producer.Ended) []producer.Ended {
 	return kept
 }
 
-// store forgets the aborted transactions whose markers are before offset to, because summaries have them.
-func (x *txnIndex) store(to int64) {
+// moveToSummaries forgets the aborted transactions whose markers are before offset to, because summaries have them.
+func (x *txnIndex) moveToSummaries(to int64) {
 	x.longest = max(x.longest, producer.LongestOf(producer.EndingIn(x.aborted, 0, to)))
 	x.aborted = append([]producer.Aborted(nil), producer.EndingIn(x.aborted, to, math.MaxInt64)...)
 	x.storedTo = to

@@ -13,7 +13,7 @@ func (l *Log) StoreHighWatermark(hw int64) {
 	defer l.store.st.Unlock()
 	before := l.store.hw
 	if l.raise(hw); l.store.hw != before {
-		l.hwKept, l.hwMoved = true, true
+		l.journal.hwKept, l.journal.hwMoved = true, true
 		if moved := &l.d.watermarkMoved; !moved.Load() { // all logs share the cache line
 			moved.Store(true)
 			l.d.activity.note()
@@ -30,7 +30,7 @@ func (d *Dir) storeWatermarks() {
 	var list []journal.Watermark
 	all := d.watermarks.NeedsAll()
 	for _, l := range d.loaded() {
-		if mark, moved, ok := l.takeWatermark(); ok && (moved || all) {
+		if mark, moved, ok := l.journal.takeWatermark(); ok && (moved || all) {
 			list = append(list, mark)
 		}
 	}
@@ -58,21 +58,21 @@ func (d *Dir) restoreWatermarks() {
 		l.store.st.Lock()
 		if hw := min(mark.Offset, l.store.end); l.store.eps.At(hw-1) == mark.Epoch {
 			l.raise(hw)
-			l.hwKept = true
+			l.journal.hwKept = true
 		}
 		l.store.st.Unlock()
 	}
 }
 
 // takeWatermark returns the high watermark, and whether it has moved since the last call. ok is false if there is nothing to store.
-func (l *Log) takeWatermark() (mark journal.Watermark, moved, ok bool) {
-	l.store.st.Lock()
-	defer l.store.st.Unlock()
-	if !l.hwKept {
+func (lj *logJournal) takeWatermark() (mark journal.Watermark, moved, ok bool) {
+	lj.store.st.Lock()
+	defer lj.store.st.Unlock()
+	if !lj.hwKept {
 		return mark, false, false
 	}
 
-	moved, l.hwMoved = l.hwMoved, false
-	mark = journal.Watermark{ID: l.id, Offset: l.store.hw, Epoch: l.store.eps.At(l.store.hw - 1)}
-	return mark, moved, mark.Epoch >= 0 && mark.Offset > l.store.start
+	moved, lj.hwMoved = lj.hwMoved, false
+	mark = journal.Watermark{ID: lj.id, Offset: lj.store.hw, Epoch: lj.store.eps.At(lj.store.hw - 1)}
+	return mark, moved, mark.Epoch >= 0 && mark.Offset > lj.store.start
 }

@@ -55,7 +55,7 @@ func pacedLog(t *testing.T) (*pacedFS, *Dir, *Log) {
 	}
 
 	l.store.st.Lock()
-	l.pending = true // so that no checkpoint syncs the sealed segments, and writeback is on its own
+	l.journal.pending = true // so that no checkpoint syncs the sealed segments, and writeback is on its own
 	l.store.st.Unlock()
 	return f, d, l
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 )
 
@@ -15,6 +16,7 @@ type segmentWriter struct {
 	*logBase
 	store *segmentStore
 
+	sealed      bool         // the directory is stopping, or the log is being set aside; appends are refused from then on
 	appended    int64        // bytes since the log was opened, to tell busy logs from idle ones
 	dirtyRanges atomic.Int32 // in the queue of the directory's writeback
 	copying     atomic.Bool  // Log.WriteOut was called after the last append, and so will probably follow the next
@@ -202,4 +204,12 @@ func (sw *segmentWriter) releaseSpace() {
 	if s != nil && s.alloc > s.size && s.h != nil && s.h.f.Truncate(s.size) == nil {
 		s.alloc = s.size
 	}
+}
+
+// checkOpen returns an error if the directory is stopping. mu is held.
+func (sw *segmentWriter) checkOpen() error {
+	if sw.sealed || sw.deleted() {
+		return code.Errorf(code.KafkaStorageError, "log %s is being closed", sw.name())
+	}
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
@@ -14,6 +15,25 @@ import (
 
 // This file decides when the summaries of segments are written. Errors are ignored, because a checkpoint tries again and a
 // recovery can do without.
+
+// logSummarizer writes the summaries of a log's sealed segments, and gives them their names once the segments are durable.
+type logSummarizer struct {
+	*logBase
+	store     *segmentStore
+	writer    *segmentWriter
+	producers *logProducers
+	txns      *logTxns
+	compactor *logCompactor
+	journal   *logJournal
+
+	change *sync.Mutex // the log's; guards surveyed
+	// surveyed says that the cache files that belong to nothing were removed since the log was opened.
+	surveyed bool
+
+	mu *sync.Mutex // the log's; guards pace
+	// pace decides which summaries get a snapshot of the producers.
+	pace snapshotPace
+}
 
 // summaryState says what is known about the summary of a sealed segment.
 type summaryState uint8
@@ -63,56 +83,56 @@ func (pace *snapshotPace) next(prod *producer.Table, txns *txnIndex, hw, size in
 }
 
 // roll seals the last segment and starts a new one at base. mu is held.
-func (l *Log) roll(base int64) error {
-	s := l.store.segs.last()
-	if err := l.writer.roll(base); err != nil {
+func (ls *logSummarizer) roll(base int64) error {
+	s := ls.store.segs.last()
+	if err := ls.writer.roll(base); err != nil {
 		return err
 	}
 
-	l.summarizeLast(s)
+	ls.summarizeLast(s)
 	return nil
 }
 
 // summarizeLast writes the pending summary of the segment that has the log's last batch, and was just sealed. mu is held.
-func (l *Log) summarizeLast(s *segment) {
-	ss := &l.store
+func (ls *logSummarizer) summarizeLast(s *segment) {
+	ss := ls.store
 	ss.st.Lock()
 	s.summary = summaryMissing
-	if !ss.summarizable(ss.end) || l.txns.storedTo > s.Base {
+	if !ss.summarizable(ss.end) || ls.txns.storedTo > s.Base {
 		ss.st.Unlock()
 		return
 	}
-	head := ss.summaryOf(s, ss.end, l.compactor.cleaned.purges.end)
-	txns, hw := l.txns, ss.hw
+	head := ss.summaryOf(s, ss.end, ls.compactor.cleaned.purges.end)
+	txns, hw := ls.txns.txnIndex, ss.hw
 	txns.ended = coalesced(txns.ended)
 	ss.st.Unlock()
 
-	snapshot := l.pace.next(&l.prod, &txns, hw, head.Size)
-	if l.dir().summaries().PutPending(s.LogName(), head, producer.EndingIn(txns.aborted, s.Base, head.End), snapshot) != nil {
+	snapshot := ls.pace.next(&ls.producers.table, &txns, hw, head.Size)
+	if ls.dir().summaries().PutPending(s.LogName(), head, producer.EndingIn(txns.aborted, s.Base, head.End), snapshot) != nil {
 		return
 	}
 
 	ss.st.Lock()
 	s.summary = summaryPending
 	ss.st.Unlock()
-	if l.d.hooks.earlySummary && l.dir().summaries().Publish(s.SegmentID) == nil {
+	if ls.d.hooks.earlySummary && ls.dir().summaries().Publish(s.SegmentID) == nil {
 		s.summary = summaryPublished
 	}
 }
 
 // summarizeCleaned gives a summary to a durable segment that is about to replace old. It keeps the snapshot of the last one,
 // because a cleaner does not change the producers' state. change is held.
-func (l *Log) summarizeCleaned(old segmentList, with *segment, aborted []producer.Aborted, purged int64) {
-	ss := &l.store
+func (ls *logSummarizer) summarizeCleaned(old segmentList, with *segment, aborted []producer.Aborted, purged int64) {
+	ss := ls.store
 	ss.st.Lock()
-	head := ss.summaryOf(with, with.Until, max(purged, l.compactor.cleaned.purges.end))
+	head := ss.summaryOf(with, with.Until, max(purged, ls.compactor.cleaned.purges.end))
 	wanted := ss.summarizable(with.Until)
 	ss.st.Unlock()
 
 	with.summary = summaryMissing
 	snapshot, _ := ss.readSnapshotBytes(old.last(), with.Until)
-	if wanted && l.dir().summaries().PutPending(with.LogName()+".tmp", head, aborted, snapshot) == nil &&
-		l.dir().summaries().Publish(with.SegmentID) == nil {
+	if wanted && ls.dir().summaries().PutPending(with.LogName()+".tmp", head, aborted, snapshot) == nil &&
+		ls.dir().summaries().Publish(with.SegmentID) == nil {
 		with.summary = summaryPublished
 	}
 }
@@ -174,42 +194,42 @@ func (ss *segmentStore) sealedIn(states ...summaryState) segmentList {
 	return chosen
 }
 
-// completeSummaries writes the pending summaries that sealed segments lack, such as those that an older release has written. It
+// complete writes the pending summaries that sealed segments lack, such as those that an older release has written. It
 // may wait for the device's scheduler.
-func (l *Log) completeSummaries() {
-	if l.Failed() != nil || l.d.Full() {
+func (ls *logSummarizer) complete() {
+	if ls.Failed() != nil || ls.d.Full() {
 		return
 	}
-	l.survey()
-	l.renewSnapshot()
+	ls.survey()
+	ls.renewSnapshot()
 
-	l.store.st.Lock()
-	missing := l.store.sealedIn(summaryMissing)
-	l.store.st.Unlock()
+	ls.store.st.Lock()
+	missing := ls.store.sealedIn(summaryMissing)
+	ls.store.st.Unlock()
 
 	for _, s := range missing {
-		l.summarizeEarlier(s)
+		ls.summarizeEarlier(s)
 	}
 }
 
 // survey looks once which sealed segments have summaries, and removes the cache files that belong to nothing. An older release
 // leaves those behind, because it does not know them.
-func (l *Log) survey() {
-	l.change.Lock()
-	defer l.change.Unlock()
+func (ls *logSummarizer) survey() {
+	ls.change.Lock()
+	defer ls.change.Unlock()
 
-	l.store.st.Lock()
-	unknown, segs := l.store.sealedIn(summaryUnknown), l.store.segs
-	l.store.st.Unlock()
-	if len(unknown) == 0 && (l.surveyed || len(segs) == 0) {
+	ls.store.st.Lock()
+	unknown, segs := ls.store.sealedIn(summaryUnknown), ls.store.segs
+	ls.store.st.Unlock()
+	if len(unknown) == 0 && (ls.surveyed || len(segs) == 0) {
 		return
 	}
 
-	list, err := l.d.fs.List(l.path(""))
+	list, err := ls.d.fs.List(ls.path(""))
 	if err != nil {
 		return
 	}
-	l.surveyed = true
+	ls.surveyed = true
 
 	found := map[string]bool{}
 	for _, e := range list {
@@ -219,58 +239,58 @@ func (l *Log) survey() {
 		}
 	}
 
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
 
-	l.store.st.Lock()
-	for _, s := range l.store.sealedIn(summaryUnknown) {
+	ls.store.st.Lock()
+	for _, s := range ls.store.sealedIn(summaryUnknown) {
 		s.summary = summaryMissing
 		if found[s.SummaryName()] {
 			s.summary = summaryPublished
 		}
 	}
-	l.store.st.Unlock()
+	ls.store.st.Unlock()
 
-	for _, s := range l.store.sealedIn() {
+	for _, s := range ls.store.sealedIn() {
 		delete(found, s.SummaryName())
 	}
-	for _, f := range l.prod.IdleRefs() {
+	for _, f := range ls.producers.table.IdleRefs() {
 		delete(found, producer.IdleName(f.ID))
 	}
 	for name := range found {
-		_ = l.d.fs.Remove(l.path(name))
+		_ = ls.d.fs.Remove(ls.path(name))
 	}
 }
 
 // renewSnapshot stores the producers' state if the last sealed segments have no summaries. The state at their ends is no longer
 // known, so without a new snapshot, a lost journal would cost reading all of them.
-func (l *Log) renewSnapshot() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (ls *logSummarizer) renewSnapshot() {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
 
-	l.store.st.Lock()
-	sealed, lacking := l.store.sealedIn(), int64(0)
+	ls.store.st.Lock()
+	sealed, lacking := ls.store.sealedIn(), int64(0)
 	for _, s := range slices.Backward(sealed) {
 		if s.summary != summaryMissing {
 			break
 		}
 		lacking += s.size
 	}
-	wanted := lacking > 0 && l.store.summarizable(l.store.end) && l.Failed() == nil
-	l.store.st.Unlock()
+	wanted := lacking > 0 && ls.store.summarizable(ls.store.end) && ls.Failed() == nil
+	ls.store.st.Unlock()
 
 	switch {
 	case !wanted:
-	case l.store.segs.last().size == 0:
-		l.summarizeLast(sealed.last())
-	case lacking >= l.d.opt.CheckpointBytes/8:
-		_ = l.roll(l.store.end) // the log has dealt with the error
+	case ls.store.segs.last().size == 0:
+		ls.summarizeLast(sealed.last())
+	case lacking >= ls.d.opt.CheckpointBytes/8:
+		_ = ls.roll(ls.store.end) // the log has dealt with the error
 	}
 }
 
 // summarizeEarlier writes a pending summary without a snapshot, from what the log knows.
-func (l *Log) summarizeEarlier(s *segment) {
-	ss := &l.store
+func (ls *logSummarizer) summarizeEarlier(s *segment) {
+	ss := ls.store
 	ss.st.Lock()
 	cuts := ss.cuts
 	end := ss.segs.endOf(ss.segs.search(s.Base), ss.end)
@@ -280,22 +300,22 @@ func (l *Log) summarizeEarlier(s *segment) {
 	var aborted []producer.Aborted
 	var err error
 	if wanted {
-		aborted, err = l.abortedBetween(s.Base, end, iosched.Bulk)
+		aborted, err = ls.txns.abortedBetween(s.Base, end, iosched.Bulk)
 	}
 
-	l.change.Lock()
-	defer l.change.Unlock()
+	ls.change.Lock()
+	defer ls.change.Unlock()
 
 	ss.st.Lock()
-	same := ss.cuts == cuts && ss.segs.has(s) && s.summary == summaryMissing && !l.deleted()
-	head := ss.summaryOf(s, end, l.compactor.cleaned.purges.end)
+	same := ss.cuts == cuts && ss.segs.has(s) && s.summary == summaryMissing && !ls.deleted()
+	head := ss.summaryOf(s, end, ls.compactor.cleaned.purges.end)
 	ss.st.Unlock()
 	if !same {
 		return
 	}
 
 	if wanted && err == nil {
-		err = l.dir().summaries().PutPending(s.LogName(), head, aborted, nil)
+		err = ls.dir().summaries().PutPending(s.LogName(), head, aborted, nil)
 	}
 
 	ss.st.Lock()
@@ -308,20 +328,20 @@ func (l *Log) summarizeEarlier(s *segment) {
 	}
 }
 
-// publishSummaries gives the pending summaries of durable segments their names. Then the aborted transactions in them may leave
+// publish gives the pending summaries of durable segments their names. Then the aborted transactions in them may leave
 // the memory.
 //
 // Recovery does not read a segment that has a summary, and takes it and all before it for durable. So no summary may have its
 // name earlier: after a power failure, it could describe a segment with holes.
-func (l *Log) publishSummaries() {
-	l.change.Lock()
-	defer l.change.Unlock()
+func (ls *logSummarizer) publish() {
+	ls.change.Lock()
+	defer ls.change.Unlock()
 
-	ss := &l.store
+	ss := ls.store
 	ss.st.Lock()
 	var due segmentList
 	for _, s := range ss.sealedIn() {
-		if s.synced < s.size || !s.dirSynced || l.deleted() {
+		if s.synced < s.size || !s.dirSynced || ls.deleted() {
 			break
 		}
 		if s.summary == summaryPending {
@@ -332,7 +352,7 @@ func (l *Log) publishSummaries() {
 
 	for _, s := range due {
 		state := summaryPublished
-		if l.dir().summaries().Publish(s.SegmentID) != nil {
+		if ls.dir().summaries().Publish(s.SegmentID) != nil {
 			state = summaryMissing
 		}
 
@@ -341,5 +361,5 @@ func (l *Log) publishSummaries() {
 		ss.st.Unlock()
 	}
 
-	l.storeAborted()
+	ls.storeAborted()
 }
