@@ -168,7 +168,9 @@ func (ss *segmentStore) storedAborted(s *segment, end int64) ([]producer.Aborted
 // transaction spans.
 //
 // Damage is an error here. It may have been a marker, and then readers would take the aborted records for committed ones.
-func (ss *segmentStore) findAborted(segs segmentList, i int, end, longest int64, class iosched.Class) ([]producer.Aborted, error) {
+func (ss *segmentStore) findAborted(
+	segs segmentList, i int, end, longest int64, class iosched.Class,
+) ([]producer.Aborted, error) {
 	base := segs[i].Base
 	first := max(0, segs.search(base-longest))
 

@@ -23,8 +23,8 @@ type Entry struct {
 	Guard Guard
 	// Client marks records of a producer, whose sequence numbers and size are checked.
 	Client bool
-	// FromZero says that a producer which the log does not know has to begin with sequence number 0. Otherwise it may begin with any,
-	// as its records may have been deleted.
+	// FromZero says that a producer which the log does not know has to begin with sequence number 0. Otherwise it may begin
+	// with any, as its records may have been deleted.
 	FromZero bool
 	// Marker marks the control batch that ends a transaction, whose epochs are checked. NewEpoch says that it brings the
 	// producer another epoch (KIP-890), so that it counts only once.
@@ -119,7 +119,8 @@ func (l *Log) refuses(o *Options) error {
 }
 
 // errFull is shared, so that refusing appends costs nothing.
-var errFull = code.Errorf(code.KafkaStorageError, "the disk of the log directory is full; delete data, shorten retention or add space, and appends are accepted again")
+var errFull = code.Errorf(code.KafkaStorageError, "the disk of the log directory is full; delete data, "+
+	"shorten retention or add space, and appends are accepted again")
 
 // appending is one running call of Append. The log's mu is held.
 type appending struct {
@@ -213,7 +214,8 @@ func (a *appending) prepare(e *Entry) (first record.Batch, ok bool) {
 		}
 		if e.Client {
 			if a.o.MaxMessageBytes > 0 && len(b) > a.o.MaxMessageBytes {
-				e.Err = code.Errorf(code.MessageTooLarge, "a batch of %d bytes for %s is larger than max.message.bytes=%d", len(b), a.l.name(), a.o.MaxMessageBytes)
+				e.Err = code.Errorf(code.MessageTooLarge, "a batch of %d bytes for %s is larger than max.message.bytes=%d",
+					len(b), a.l.name(), a.o.MaxMessageBytes)
 				return nil, false
 			}
 			if b.ProducerID() >= 0 {
@@ -253,7 +255,8 @@ func (a *appending) prepare(e *Entry) (first record.Batch, ok bool) {
 		}
 	}
 	if int64(len(e.Records)) > a.o.SegmentBytes {
-		e.Err = code.Errorf(code.RecordListTooLarge, "%d bytes for %s are more than segment.bytes=%d", len(e.Records), a.l.name(), a.o.SegmentBytes)
+		e.Err = code.Errorf(code.RecordListTooLarge, "%d bytes for %s are more than segment.bytes=%d",
+			len(e.Records), a.l.name(), a.o.SegmentBytes)
 		return nil, false
 	}
 	e.BaseOffset = base
@@ -426,11 +429,14 @@ func (a *appending) follow(batches []byte, compacted int64) error {
 		case b.BaseOffset() < next:
 			return code.Errorf(code.CorruptMessage, "the batch at offset %d overlaps %s, which ends at %d", b.BaseOffset(), l.name(), next)
 		case tooFar(b, next):
-			return code.Errorf(code.CorruptMessage, "the batch at offset %d is too far from the end of %s at %d", b.BaseOffset(), l.name(), next)
+			return code.Errorf(code.CorruptMessage, "the batch at offset %d is too far from the end of %s at %d",
+				b.BaseOffset(), l.name(), next)
 		case b.LastOffsetDelta() < 0:
-			return code.Errorf(code.CorruptMessage, "the batch at offset %d has the last offset delta %d", b.BaseOffset(), b.LastOffsetDelta())
+			return code.Errorf(code.CorruptMessage, "the batch at offset %d has the last offset delta %d",
+				b.BaseOffset(), b.LastOffsetDelta())
 		case b.LeaderEpoch() < epoch:
-			return code.Errorf(code.CorruptMessage, "the batch at offset %d of %s has leader epoch %d, after epoch %d", b.BaseOffset(), l.name(), b.LeaderEpoch(), epoch)
+			return code.Errorf(code.CorruptMessage, "the batch at offset %d of %s has leader epoch %d, after epoch %d",
+				b.BaseOffset(), l.name(), b.LeaderEpoch(), epoch)
 		}
 		if next < compacted {
 			gaps.observe(b, next)

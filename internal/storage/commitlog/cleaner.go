@@ -136,7 +136,9 @@ func (c *Cleaner) cleanOne(ctx context.Context, o CleanerOptions) bool {
 	switch {
 	case err == nil:
 		c.metrics.note(done)
-		l.logger().Info("cleaned the log", "event", "log_cleaned", "from", done.From, "to", done.To, "records_before", done.RecordsBefore, "records_after", done.RecordsAfter,
+		l.logger().Info("cleaned the log",
+			"event", "log_cleaned", "from", done.From, "to", done.To, "records_before", done.RecordsBefore,
+			"records_after", done.RecordsAfter,
 			"read_bytes", done.Read, "written_bytes", done.Written, "took_ms", done.Took.Milliseconds())
 	case ctx.Err() != nil, errors.Is(err, errDropped), l.Failed() != nil: // it was truncated or deleted, or is offline
 	case errors.Is(err, disk.ErrFull), errors.Is(err, disk.ErrNoDescriptor):
@@ -145,7 +147,8 @@ func (c *Cleaner) cleanOne(ctx context.Context, o CleanerOptions) bool {
 	default:
 		state = abandoned
 		l.compactor.abandon(err)
-		l.logger().Error("the log cannot be cleaned; it keeps growing until the cause is removed and the broker restarted", "event", "log_uncleanable", "err", err)
+		l.logger().Error("the log cannot be cleaned; it keeps growing until the cause is removed and the broker restarted",
+			"event", "log_uncleanable", "err", err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -261,29 +264,36 @@ type cleanerMetrics struct {
 func newCleanerMetrics(c *Cleaner) *cleanerMetrics {
 	m := &cleanerMetrics{}
 	add := func(name, help string, labels prometheus.Labels, value func() float64) {
-		m.all = append(m.all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: "kafka", Subsystem: "log", Name: name, Help: help, ConstLabels: labels}, value))
+		o := prometheus.GaugeOpts{Namespace: "kafka", Subsystem: "log", Name: name, Help: help, ConstLabels: labels}
+		m.all = append(m.all, prometheus.NewGaugeFunc(o, value))
 	}
 	of := func(v *atomic.Int64) func() float64 { return func() float64 { return float64(v.Load()) } }
 	add("logcleanermanager_max_dirty_percent", "Dirty part of the dirtiest compacted log, in percent.", nil, of(&m.dirtiest))
-	add("logcleanermanager_time_since_last_run_ms", "Time since the log cleaner last looked for logs to clean, in milliseconds.", nil, func() float64 {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		return float64(time.Since(c.ran).Milliseconds())
-	})
-	add("logcleaner_cleaner_recopy_percent", "Bytes that the last cleaning has kept, in percent of those that it has read.", nil, of(&m.recopied))
-	add("logcleaner_max_buffer_utilization_percent", "Part of the deduplication buffer that the last cleaning has used, in percent.", nil, of(&m.buffer))
+	add("logcleanermanager_time_since_last_run_ms",
+		"Time since the log cleaner last looked for logs to clean, in milliseconds.", nil, func() float64 {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			return float64(time.Since(c.ran).Milliseconds())
+		})
+	add("logcleaner_cleaner_recopy_percent",
+		"Bytes that the last cleaning has kept, in percent of those that it has read.", nil, of(&m.recopied))
+	add("logcleaner_max_buffer_utilization_percent",
+		"Part of the deduplication buffer that the last cleaning has used, in percent.", nil, of(&m.buffer))
 	add("logcleaner_max_clean_time_secs", "Duration of the last cleaning in seconds.", nil, of(&m.took))
-	add("logcleaner_max_compaction_delay_secs", "How long the log that waits longest is past its max.compaction.lag.ms, in seconds.", nil, of(&m.delay))
+	add("logcleaner_max_compaction_delay_secs",
+		"How long the log that waits longest is past its max.compaction.lag.ms, in seconds.", nil, of(&m.delay))
 	for _, d := range c.dirs {
 		labels := prometheus.Labels{"logDirectory": d.path}
-		add("logcleanermanager_uncleanable_partitions_count", "Partitions that the log cleaner could not clean, and leaves alone until the next start.", labels, func() float64 {
-			n, _ := c.uncleanable(d)
-			return float64(n)
-		})
-		add("logcleanermanager_uncleanable_bytes", "Dirty bytes of partitions that the log cleaner could not clean.", labels, func() float64 {
-			_, bytes := c.uncleanable(d)
-			return float64(bytes)
-		})
+		add("logcleanermanager_uncleanable_partitions_count",
+			"Partitions that the log cleaner could not clean, and leaves alone until the next start.", labels, func() float64 {
+				n, _ := c.uncleanable(d)
+				return float64(n)
+			})
+		add("logcleanermanager_uncleanable_bytes",
+			"Dirty bytes of partitions that the log cleaner could not clean.", labels, func() float64 {
+				_, bytes := c.uncleanable(d)
+				return float64(bytes)
+			})
 	}
 	return m
 }

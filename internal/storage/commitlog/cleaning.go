@@ -16,6 +16,9 @@ import (
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
+// paceFunc waits until a cleaning may go on after it has read or written so many bytes.
+type paceFunc func(ctx context.Context, bytes int64) error
+
 // cleaning is one cleaning of a log. It belongs to one goroutine, and takes no lock itself.
 type cleaning struct {
 	cleanable
@@ -29,7 +32,7 @@ type cleaning struct {
 	dir   partitionDir
 	o     *Options
 	ctx   context.Context
-	pace  func(ctx context.Context, bytes int64) error
+	pace  paceFunc
 	step  int // bytes to read and write at a time
 	stats Cleaned
 }

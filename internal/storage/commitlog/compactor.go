@@ -138,9 +138,9 @@ func (lc *logCompactor) abandon(err error) {
 	lc.cleaned.err = err
 }
 
-// clean removes records that have a successor with the same key from c.segs. It replaces them segment by segment, or several small
-// ones by one. Appends and reads go on.
-func (l *Log) clean(ctx context.Context, c cleanable, memory cleanerMemory, pace func(ctx context.Context, bytes int64) error) (Cleaned, error) {
+// clean removes records that have a successor with the same key from c.segs. It replaces them segment by segment, or
+// several small ones by one. Appends and reads go on.
+func (l *Log) clean(ctx context.Context, c cleanable, memory cleanerMemory, pace paceFunc) (Cleaned, error) {
 	began := time.Now()
 	w, err := l.newCleaning(ctx, c, memory, pace)
 	if err == nil {
@@ -158,7 +158,7 @@ func (l *Log) clean(ctx context.Context, c cleanable, memory cleanerMemory, pace
 	return w.stats, nil
 }
 
-func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory, pace func(ctx context.Context, bytes int64) error) (*cleaning, error) {
+func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory, pace paceFunc) (*cleaning, error) {
 	if err := l.Sync(); err != nil { // what replaces a segment is durable, so what follows must not lag behind
 		return nil, err
 	}
@@ -207,15 +207,17 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 
 	l.store.st.Lock()
 	defer l.store.st.Unlock()
-	if i := slices.IndexFunc(l.store.damage, func(d *Damage) bool { return d.From < c.to || slices.Contains(c.segs, d.seg) }); i >= 0 {
+	affects := func(d *Damage) bool { return d.From < c.to || slices.Contains(c.segs, d.seg) }
+	if i := slices.IndexFunc(l.store.damage, affects); i >= 0 {
 		return nil, l.store.damage[i]
 	}
 	return w, nil
 }
 
 // replaceCleaned puts with in the place of old. gone are the markers of transactions that with lacks, and purged is the offset
-// after the last tombstone or marker that it lacks. If the log has changed there since the cleaning began, the error is errDropped.
-// So it is if the log has become a standby, and the cleaning has used records up to an offset, reach, that is no longer final.
+// after the last tombstone or marker that it lacks. If the log has changed there since the cleaning began, the error is
+// errDropped. So it is if the log has become a standby, and the cleaning has used records up to an offset, reach, that is
+// no longer final.
 func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []int64, purged, reach int64) error {
 	aborted, err := l.txns.abortedBetween(with.Base, with.Until, iosched.Bulk)
 	if err != nil {

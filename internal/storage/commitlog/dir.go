@@ -21,8 +21,8 @@ import (
 
 // Dir is one log directory. Run runs its goroutines. It is safe for concurrent use.
 //
-// Dir itself knows which logs there are, and decides the order of a start, a stop, and the opening and removal of a log. Its parts
-// own the rest, each with its own lock. DESIGN.md has an overview.
+// Dir itself knows which logs there are, and decides the order of a start, a stop, and the opening and removal of a log.
+// Its parts own the rest, each with its own lock. DESIGN.md has an overview.
 type Dir struct {
 	// These do not change after OpenDir.
 	fs    disk.FS
@@ -117,7 +117,8 @@ func (d *Dir) Fail(err error) { _ = d.fail(err) }
 func (d *Dir) fail(err error) error {
 	if d.failure.CompareAndSwap(nil, &err) {
 		journal.NoteFailedSync(d.fs, d.path)
-		d.opt.Logger.Error("log directory failed; its partitions are offline", "event", "log_dir_failed", "directory", d.path, "err", err)
+		d.opt.Logger.Error("log directory failed; its partitions are offline",
+			"event", "log_dir_failed", "directory", d.path, "err", err)
 		close(d.failed)
 	}
 	return storageError(d.Err())

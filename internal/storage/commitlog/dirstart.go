@@ -198,7 +198,8 @@ func (d *Dir) upgrade() error {
 	if err := writeMeta(d.fs, d.path, d.meta); err != nil {
 		return err
 	}
-	d.opt.Logger.Info("log directory upgraded; older versions of Klamm can no longer open it", "event", "log_dir_upgraded", "directory", d.path, "from_format", d.meta.format, "to_format", metaFormat)
+	d.opt.Logger.Info("log directory upgraded; older versions of Klamm can no longer open it",
+		"event", "log_dir_upgraded", "directory", d.path, "from_format", d.meta.format, "to_format", metaFormat)
 	d.meta.format = metaFormat
 	return nil
 }

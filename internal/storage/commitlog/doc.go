@@ -8,5 +8,6 @@
 // Storage errors are KAFKA_STORAGE_ERROR. A full disk refuses appends until there is space.
 // A failed fsync stops the directory, and [Dir.Run] returns it.
 //
+// The packages below this one have the files beside the segments, and the rules that need no I/O. None imports this one.
 // DESIGN.md says how the package works, and docs/reference/format/ has the formats.
 package commitlog

@@ -153,7 +153,8 @@ func (c *groupCommitter) flushAll(g *group) bool {
 			c.noSyncAll.Store(true)
 			unsupported = true
 		} else if err != nil {
-			c.fail(fmt.Errorf("syncfs %s: %w; some of what was written is lost, so check the disk before you restart the broker", c.path, err))
+			c.fail(fmt.Errorf("syncfs %s: %w; some of what was written is lost, so check the disk before you restart the broker",
+				c.path, err))
 		}
 	}
 	took := time.Since(began)

@@ -7,8 +7,14 @@ import (
 
 // hooks are bugs that tests switch on, to check that the crash suite finds them.
 type hooks struct {
-	ackBeforeSync, noDirSync, noCRC, retrySync, keepHalf, noNameSync, noGenerations, noMark, cutAll, reuseEarly, keepGone, replayNewer, oldRecent, noCleanSync bool
-
+	// These concern appends and fsyncs.
+	ackBeforeSync, noDirSync, retrySync, keepHalf bool
+	// These concern changes of the segments.
+	noNameSync, noGenerations, noMark, noCleanSync bool
+	// These concern recovery.
+	noCRC, cutAll, oldRecent bool
+	// These concern the write-ahead log.
+	reuseEarly, keepGone, replayNewer bool
 	// These concern a separate write-ahead log.
 	noWALRecord, noCommitRecord, lostAsEmpty, abandonUnsynced, abandonUnrecorded bool
 

@@ -372,8 +372,8 @@ func (l *Log) FlushAlone() bool {
 	return false
 }
 
-// FlushLikely reports whether callers of SyncAll are so busy that they will probably make everything durable that is appended now,
-// along with their own appends. It is no promise.
+// FlushLikely reports whether callers of SyncAll are so busy that they will probably make everything durable that is
+// appended now, along with their own appends. It is no promise.
 func (l *Log) FlushLikely() bool { return l.flusher.shared() && l.d.wal.Joined() }
 
 // Sync makes everything durable that was appended before the call, and calls onFlush.

@@ -9,8 +9,8 @@ import (
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 )
 
-// logProducers keeps the table of a log's producers in step with its batches. If the table's files fail, or the log is truncated, it
-// builds the state again from the segments (producerrebuild.go).
+// logProducers keeps the table of a log's producers in step with its batches. If the table's files fail, or the log is
+// truncated, it builds the state again from the segments (producerrebuild.go).
 type logProducers struct {
 	*logBase
 	store *segmentStore

@@ -33,7 +33,8 @@ const (
 	// metaFormat is the format of everything in the directory. Klamm 0.2 has 1, and takes
 	// a gap between offsets for the end of a log.
 	metaFormat = 2
-	// walFormat replaces metaFormat while there is a walbinding.Record. Releases up to 0.6 would ignore that, and refuse this format.
+	// walFormat replaces metaFormat while there is a walbinding.Record. Releases up to 0.6 would ignore that, and refuse this
+	// format.
 	walFormat = 3
 )
 
@@ -160,7 +161,8 @@ func parseMeta(b []byte, name, dir string) (Meta, error) {
 	}
 	if p["klamm.format"] == "" {
 		if p["version"] != "" {
-			return Meta{}, fmt.Errorf("%w: %s is Apache Kafka's data directory (its %s has version=%s); give klamm a directory of its own", ErrForeign, dir, layout.MetaFile, p["version"])
+			return Meta{}, fmt.Errorf("%w: %s is Apache Kafka's data directory (its %s has version=%s); "+
+				"give klamm a directory of its own", ErrForeign, dir, layout.MetaFile, p["version"])
 		}
 		return Meta{}, fmt.Errorf("%w: %s has no klamm.format", ErrForeign, name)
 	}
@@ -204,11 +206,13 @@ func refuseUnknown(f disk.FS, dir string) error {
 	for _, e := range list {
 		for _, k := range kafkaFiles {
 			if e.Name() == k {
-				return fmt.Errorf("%w: %s is Apache Kafka's data directory (it holds %s); give klamm a directory of its own", ErrForeign, dir, k)
+				return fmt.Errorf("%w: %s is Apache Kafka's data directory (it holds %s); give klamm a directory of its own",
+					ErrForeign, dir, k)
 			}
 		}
 		if _, ok := layout.ParseDir(e.Name()); ok && e.IsDir() {
-			return fmt.Errorf("%w: %s holds %s, and no %s says which cluster that belongs to; restore that file, or give klamm an empty directory", ErrForeign, dir, e.Name(), layout.MetaFile)
+			return fmt.Errorf("%w: %s holds %s, and no %s says which cluster that belongs to; restore that file, "+
+				"or give klamm an empty directory", ErrForeign, dir, e.Name(), layout.MetaFile)
 		}
 	}
 	return nil

@@ -23,11 +23,14 @@ type metrics struct {
 
 func newMetrics(dir string, device ...prometheus.Collector) *metrics {
 	labels := prometheus.Labels{"directory": dir}
+	opts := func(name, help string) prometheus.Opts {
+		return prometheus.Opts{Namespace: "klamm", Subsystem: "log", Name: name, Help: help, ConstLabels: labels}
+	}
 	counter := func(name, help string) prometheus.Counter {
-		return prometheus.NewCounter(prometheus.CounterOpts{Namespace: "klamm", Subsystem: "log", Name: name, Help: help, ConstLabels: labels})
+		return prometheus.NewCounter(prometheus.CounterOpts(opts(name, help)))
 	}
 	gauge := func(name, help string) prometheus.Gauge {
-		return prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "klamm", Subsystem: "log", Name: name, Help: help, ConstLabels: labels})
+		return prometheus.NewGauge(prometheus.GaugeOpts(opts(name, help)))
 	}
 	return &metrics{
 		device:      device,
@@ -36,9 +39,10 @@ func newMetrics(dir string, device ...prometheus.Collector) *metrics {
 		fsyncs:      counter("fsyncs_total", "Syncs of logs to disk."),
 		checkpoints: counter("checkpoints_total", "Checkpoints written to the journal."),
 		recovered:   counter("recovered_bytes_total", "Bytes read to recover logs after a crash."),
-		repaired:    counter("repaired_bytes_total", "Bytes that a crash had kept from segments, and that the write-ahead log still had."),
-		shared:      counter("wal_bytes_total", "Bytes written to the write-ahead log."),
-		deleted:     counter("deleted_segments_total", "Segments deleted by retention or because the log start moved past them."),
+		repaired: counter("repaired_bytes_total",
+			"Bytes that a crash had kept from segments, and that the write-ahead log still had."),
+		shared:  counter("wal_bytes_total", "Bytes written to the write-ahead log."),
+		deleted: counter("deleted_segments_total", "Segments deleted by retention or because the log start moved past them."),
 		latency: prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: "klamm", Subsystem: "log", Name: "fsync_seconds",
 			Help: "Time to sync logs to disk, in seconds.", ConstLabels: labels,
 			Buckets: []float64{.0001, .0002, .0005, .001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5}}),

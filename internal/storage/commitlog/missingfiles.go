@@ -57,7 +57,8 @@ func (ss *segmentStore) written() *handle {
 func (d *Dir) reachable() error {
 	m, err := ReadMeta(d.fs, d.path)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && m.DirectoryID != d.meta.DirectoryID {
-		return d.fail(fmt.Errorf("%s was removed, renamed or unmounted while the broker was running; bring it back with its files, then start the broker", d.path))
+		return d.fail(fmt.Errorf("%s was removed, renamed or unmounted while the broker was running; "+
+			"bring it back with its files, then start the broker", d.path))
 	}
 	return nil // other errors may pass
 }

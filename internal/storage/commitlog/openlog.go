@@ -123,7 +123,8 @@ func (d *Dir) lookAtDamage(l *Log) (*Log, error) {
 		}
 	}
 	for _, bad := range l.store.damage {
-		l.logger().Error("records are damaged on disk", "event", "damaged_batch", "from_offset", bad.From, "to_offset", bad.To, "err", bad)
+		l.logger().Error("records are damaged on disk",
+			"event", "damaged_batch", "from_offset", bad.From, "to_offset", bad.To, "err", bad)
 	}
 	return l, nil
 }
@@ -157,7 +158,8 @@ func (d *Dir) takeBack(l *Log) (bool, error) {
 	if err := d.fs.SyncDir(d.path); err != nil {
 		return false, d.fail(fmt.Errorf("fsync directory %s: %w", d.path, err))
 	}
-	l.logger().Info("partition is in the metadata again, and gets its directory back", "event", "stray_directory_back", "directory", l.path(""))
+	l.logger().Info("partition is in the metadata again, and gets its directory back",
+		"event", "stray_directory_back", "directory", l.path(""))
 	var u *journal.Unit
 	if b, err := disk.ReadFile(d.fs, l.path(unitFile), disk.AnySize); err == nil {
 		u, _ = journal.ParseEntry(b) // without it, the summaries have to do

@@ -16,7 +16,8 @@ import (
 	"github.com/klamm/klamm/internal/storage/commitlog/summaryfile"
 )
 
-// partitionDir is the directory of one partition: the operations on its files that need none of the log's state. It takes no lock.
+// partitionDir is the directory of one partition: the operations on its files that need none of the log's state. It takes
+// no lock.
 type partitionDir struct {
 	d  *Dir
 	id *ID // the log's; recovery may fill in TopicID

@@ -69,7 +69,9 @@ func (lp *logProducers) journalOrigin(to int64) (origin, bool) {
 	if i < 0 || lp.store.segs[i].SegmentID != last.SegmentID || lp.store.segs[i].size < last.Size {
 		return origin{}, false
 	}
-	return origin{Snapshot: summaryfile.Snapshot{Producers: u.Producers, Idle: u.Idle}, segment: i, pos: last.Size, offset: u.Point}, true
+
+	snapshot := summaryfile.Snapshot{Producers: u.Producers, Idle: u.Idle}
+	return origin{Snapshot: snapshot, segment: i, pos: last.Size, offset: u.Point}, true
 }
 
 // prepareTruncate returns a function that takes the producers' state back to offset to. Nothing changes before it is called,

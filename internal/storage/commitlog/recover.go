@@ -61,7 +61,8 @@ func (r *recovery) run(u, recent *journal.Unit) error {
 		}
 	}
 	if u != nil && u.Gen < have.mark.Since {
-		u = &journal.Unit{ID: u.ID, Start: have.mark.Start, Point: have.mark.Start, HighWatermark: have.mark.Start} // the log was emptied since
+		// The log was emptied since.
+		u = &journal.Unit{ID: u.ID, Start: have.mark.Start, Point: have.mark.Start, HighWatermark: have.mark.Start}
 	}
 	known := u != nil
 	if !known {
@@ -118,8 +119,8 @@ func (r *recovery) run(u, recent *journal.Unit) error {
 		r.durable = max(r.durable, durable)
 	}
 	point := u.Point
-	if recent != nil && recent.Gen >= have.mark.Since && recent.ID.TopicID == have.mark.Topic && (!known || recent.Point > u.Point) &&
-		describes(recent, have.segments, start) && r.dir.confirms(recent) {
+	sameLog := recent != nil && recent.Gen >= have.mark.Since && recent.ID.TopicID == have.mark.Topic
+	if sameLog && (!known || recent.Point > u.Point) && describes(recent, have.segments, start) && r.dir.confirms(recent) {
 		u = recent
 	} else if !describes(u, have.segments, start) {
 		u.ForgetContents()
@@ -259,7 +260,9 @@ func describes(u *journal.Unit, files []segmentFile, start int64) bool {
 			return false
 		}
 	}
-	return len(files) == len(u.Segments) || files[len(u.Segments)].Base >= u.Point && (len(u.Segments) > 0 || files[0].Base == u.Point)
+
+	n := len(u.Segments)
+	return len(files) == n || files[n].Base >= u.Point && (n > 0 || files[0].Base == u.Point)
 }
 
 // scan reads the first of files, above what the journal knows. bad is the reason why the log has
@@ -549,7 +552,8 @@ func (r *recovery) putAside(file segmentFile, later []segmentFile, bad error) er
 		return fmt.Sprintf(".cut-%d-%d-%s", at, time.Now().Unix(), reason)
 	}
 	kept := name + aside(at, "torn")
-	r.dir.logger().Warn("a crash interrupted the last writes to a log; they are removed from it and kept in another file", "event", "log_cut",
+	r.dir.logger().Warn("a crash interrupted the last writes to a log; they are removed from it and kept in another file",
+		"event", "log_cut",
 		"segment", name, "position", at, "bytes", file.size-at, "offset", r.state.end, "reason", bad, "kept_as", kept)
 	if s == nil {
 		later = append([]segmentFile{file}, later...)

@@ -169,7 +169,8 @@ func (d *Dir) moveAside(l *Log, why removalReason) error {
 	return nil
 }
 
-// finish makes a log durable that is about to be set aside, as far as its topic is, and returns its unit, or nil if it is unknown.
+// finish makes a log durable that is about to be set aside, as far as its topic is, and returns its unit, or nil if it is
+// unknown.
 func (d *Dir) finish(l *Log) *journal.Unit {
 	l.store.st.Lock()
 	loaded := len(l.store.segs) > 0 && l.failure() == nil && !l.deleted()
@@ -192,8 +193,8 @@ func (d *Dir) finish(l *Log) *journal.Unit {
 	return u
 }
 
-// unitFile is a file in a directory that was set aside, with the log's unit of the journal: without it, the whole log has to be read
-// when it comes back.
+// unitFile is a file in a directory that was set aside, with the log's unit of the journal: without it, the whole log has
+// to be read when it comes back.
 const unitFile = "klamm.unit"
 
 // removeLater removes a deleted file or directory after a delay in ms, or earlier if the disk is full.

@@ -199,7 +199,8 @@ func (l *Log) AdvanceStart(offset int64) error {
 		return nil
 	}
 	if offset > hw {
-		return code.Errorf(code.OffsetOutOfRange, "cannot move the start of %s to %d, which is after its high watermark %d", l.name(), offset, hw)
+		return code.Errorf(code.OffsetOutOfRange, "cannot move the start of %s to %d, which is after its high watermark %d",
+			l.name(), offset, hw)
 	}
 
 	old := segs.before(offset)

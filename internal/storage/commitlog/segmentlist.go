@@ -59,7 +59,8 @@ func (sl segmentList) hasSealed(run segmentList) bool {
 // add returns a new list that ends with s.
 func (sl segmentList) add(s *segment) segmentList { return append(slices.Clip(sl), s) }
 
-// replace returns a new list in which with takes the place of old, a consecutive part of sl. If old is empty, with goes at the end.
+// replace returns a new list in which with takes the place of old, a consecutive part of sl. If old is empty, with goes at
+// the end.
 func (sl segmentList) replace(old segmentList, with ...*segment) segmentList {
 	at := len(sl)
 	if len(old) > 0 {

@@ -30,8 +30,8 @@ func (d *Dir) SetAside(unknown, kept func(ID) bool) error {
 // PutAside is Delete for a partition that may come back: its directory is kept for a day, and Open takes it back.
 func (d *Dir) PutAside(id ID) error { return d.remove(id, unknown) }
 
-// Keep is Delete for a partition whose topic can be restored: its directory is kept until Review says something else, and Open takes
-// it back.
+// Keep is Delete for a partition whose topic can be restored: its directory is kept until Review says something else, and
+// Open takes it back.
 func (d *Dir) Keep(id ID) error { return d.remove(id, restorable) }
 
 // Review says which of the partitions that are set aside belong to topics that can still be restored. Those that no longer do are

@@ -77,7 +77,12 @@ func (pace *snapshotPace) next(prod *producer.Table, txns *txnIndex, hw, size in
 		return nil
 	}
 
-	b := summaryfile.AppendSnapshot(nil, summaryfile.Snapshot{Producers: prod.Snapshot(), Idle: prod.IdleRefs(), HighWatermark: hw, Ended: txns.ended})
+	b := summaryfile.AppendSnapshot(nil, summaryfile.Snapshot{
+		Producers:     prod.Snapshot(),
+		Idle:          prod.IdleRefs(),
+		HighWatermark: hw,
+		Ended:         txns.ended,
+	})
 	pace.owed = ratio * int64(len(b)-few)
 	return b
 }

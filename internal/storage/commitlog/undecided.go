@@ -29,7 +29,8 @@ func (l *Log) Undecided(from, to int64) *Damage {
 			continue
 		}
 
-		reason := fmt.Errorf("offset %d may have ended a transaction that began at offset %d; read_uncommitted reads up to it", d.From, begins)
+		reason := fmt.Errorf("offset %d may have ended a transaction that began at offset %d; read_uncommitted reads up to it",
+			d.From, begins)
 		first = &Damage{From: begins, To: d.To, Path: d.Path, Position: d.Position, Bytes: d.Bytes, reason: reason}
 	}
 	return first

@@ -14,7 +14,9 @@ import (
 // replay brings the log's segments up to date with the write-ahead log, and makes them durable.
 // files are the segments that make up the log; their sizes may grow. point is the offset below which
 // the segments are known to be durable. It returns the offset below which all records were durable.
-func (p partitionDir) replay(entries []walbinding.Entry, files []segmentFile, topic [16]byte, point int64) (durable int64, err error) {
+func (p partitionDir) replay(
+	entries []walbinding.Entry, files []segmentFile, topic [16]byte, point int64,
+) (durable int64, err error) {
 	var f disk.File
 	var at *segmentFile
 	done := func() error {

@@ -64,7 +64,8 @@ func (d *Dir) restoreWatermarks() {
 	}
 }
 
-// takeWatermark returns the high watermark, and whether it has moved since the last call. ok is false if there is nothing to store.
+// takeWatermark returns the high watermark, and whether it has moved since the last call. ok is false if there is nothing
+// to store.
 func (lj *logJournal) takeWatermark() (mark journal.Watermark, moved, ok bool) {
 	lj.store.st.Lock()
 	defer lj.store.st.Unlock()

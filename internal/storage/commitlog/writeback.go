@@ -22,8 +22,9 @@ const (
 )
 
 // writeback hands dirty pages to the directory's device in the steps that its scheduler grants (writeout.go). It does so before
-// the syncs in the background (groupsync.go), and for the appends that nobody syncs. Left to itself, the kernel collects gigabytes
-// of those and writes them all at once, and every fsync on that disk waits for seconds. Writing out makes nothing durable.
+// the syncs in the background (groupsync.go), and for the appends that nobody syncs. Left to itself, the kernel collects
+// gigabytes of those and writes them all at once, and every fsync on that disk waits for seconds. Writing out makes nothing
+// durable.
 type writeback struct {
 	device     *iosched.Device
 	flushCache func() error      // flushes the disk's own cache

@@ -1,5 +1,5 @@
-// Package compaction decides which records stay in a log that is cleaned. It is given batches and returns batches. It does no I/O,
-// and the same input gives the same output.
+// Package compaction decides which records stay in a log that is cleaned. It is given batches and returns batches. It does
+// no I/O, and the same input gives the same output.
 //
 // The rules are Kafka's (Cleaner.java of 4.4):
 //
@@ -9,8 +9,8 @@
 //   - Records of aborted transactions go at once.
 //   - The marker that ends a transaction stays for as long as the log has a batch of the transaction, and then gets a horizon
 //     like a tombstone. Without its marker, a transaction would be open forever.
-//   - The last batch of each active producer stays, even without records, because it has the last sequence number. So does the last
-//     batch of the log, because it has the last offset.
+//   - The last batch of each active producer stays, even without records, because it has the last sequence number. So does
+//     the last batch of the log, because it has the last offset.
 //   - Batches keep their offsets, and records too.
 //
 // Unlike in Kafka, tombstones and markers also stay while a copy of the log has yet to read them.
@@ -45,8 +45,8 @@ type Options struct {
 	DeletedAt, AwayMs int64
 }
 
-// Filter decides which records stay in one cleaning. It gets the log's batches in their order, twice: Index learns the last offset
-// of each key, and Apply returns what is left of a batch. It belongs to one goroutine.
+// Filter decides which records stay in one cleaning. It gets the log's batches in their order, twice: Index learns the last
+// offset of each key, and Apply returns what is left of a batch. It belongs to one goroutine.
 type Filter struct {
 	opt Options
 	// producers has the last batch of each producer that the log knows.
@@ -96,14 +96,15 @@ func (f *Filter) Indexed() int64 { return f.indexed }
 // IndexedTo says that Index has got all batches before an offset. An earlier cleaning may have removed the last ones.
 func (f *Filter) IndexedTo(offset int64) { f.indexed = offset }
 
-// BeginSegment says that what Apply returns from now on goes into a new segment. Tombstones and markers from offset pinned on stay.
+// BeginSegment says that what Apply returns from now on goes into a new segment. Tombstones and markers from offset pinned
+// on stay.
 func (f *Filter) BeginSegment(pinned int64) {
 	f.pinned = pinned
 	f.gone, f.purged = f.gone[:0], 0
 }
 
-// Purged returns the offsets of the markers that Apply has removed since BeginSegment, which are valid until the next one, and the
-// offset after the last tombstone or marker that it has removed, or 0.
+// Purged returns the offsets of the markers that Apply has removed since BeginSegment, which are valid until the next one,
+// and the offset after the last tombstone or marker that it has removed, or 0.
 func (f *Filter) Purged() (markers []int64, end int64) { return f.gone, f.purged }
 
 // Records returns how many records Apply was given, and how many of them stay.
@@ -149,8 +150,8 @@ func (f *Filter) Index(b record.Batch) (more bool, err error) {
 	return true, nil
 }
 
-// Apply returns what stays of b: b itself, nothing, or another batch, which is valid until the next call. last means that b is the
-// last batch that is cleaned.
+// Apply returns what stays of b: b itself, nothing, or another batch, which is valid until the next call. last means that b
+// is the last batch that is cleaned.
 func (f *Filter) Apply(b record.Batch, last bool) (record.Batch, error) {
 	f.read += int64(b.Count())
 	out, err := f.records(b)

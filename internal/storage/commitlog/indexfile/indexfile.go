@@ -1,6 +1,6 @@
-// Package indexfile reads and extends the index files of segments. An index file is a sequence of blocks, so that saving a growing
-// index costs only its new entries. It is a cache and is never synced: what is missing or wrong is built from the segment.
-// docs/reference/format/segments.md has the format.
+// Package indexfile reads and extends the index files of segments. An index file is a sequence of blocks, so that saving a
+// growing index costs only its new entries. It is a cache and is never synced: what is missing or wrong is built from the
+// segment. docs/reference/format/segments.md has the format.
 package indexfile
 
 import (
@@ -29,7 +29,8 @@ const (
 // EntrySize is the size of an Entry, in a file and in memory.
 const EntrySize = 16
 
-// Entry locates a batch in its segment. In an index, Pos increases, and Rel and Time do not decrease. The first batch has no entry.
+// Entry locates a batch in its segment. In an index, Pos increases, and Rel and Time do not decrease. The first batch has
+// no entry.
 type Entry struct {
 	// Rel is the batch's base offset minus the segment's, and Pos its position in the file.
 	Rel, Pos uint32

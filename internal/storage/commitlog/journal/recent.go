@@ -15,8 +15,8 @@ import (
 const RecentFile = "klamm.recent"
 
 // Recent is a second journal, which says what logs contain even if it is not durable yet. A process that is killed loses nothing
-// that it wrote, so the next one needs to read only what was appended after a log's last unit. The file is never synced, and means
-// nothing once the page cache may have been lost. It is safe for concurrent use.
+// that it wrote, so the next one needs to read only what was appended after a log's last unit. The file is never synced,
+// and means nothing once the page cache may have been lost. It is safe for concurrent use.
 type Recent struct {
 	bugs Bugs
 
@@ -56,7 +56,8 @@ func (r *Recent) Unit(name string) *Unit {
 	return u
 }
 
-// Reset replaces all units. If the new ones cannot be written, it removes the file, and fails only if that is not possible either.
+// Reset replaces all units. If the new ones cannot be written, it removes the file, and fails only if that is not possible
+// either.
 func (r *Recent) Reset(units iter.Seq[*Unit]) error {
 	var frames []byte
 	refs := map[string]unitRef{}

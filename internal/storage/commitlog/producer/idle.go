@@ -35,7 +35,7 @@ type IdleRef struct {
 	count          int64 // of states; a producer that came back and left again has several
 	minID, maxID   int64
 	last           int64 // the greatest offset in any state
-	oldest, newest int64 // the range of producer.appended
+	oldest, newest int64 // the range of Producer.Appended
 	expired        int64 // states whose last append was before this time do not count
 
 	// failed means that the file could not be read, so producers may have been taken for new ones since.

@@ -120,7 +120,8 @@ func (p *Producer) repeated(first, last int32) *Batch {
 // remember adds a batch of records to the remembered ones.
 func (p *Producer) remember(b record.Batch) {
 	// The limit on batches in flight is per connection. While its requests to a former leader hang, Java's producer sends any number
-	// of batches to the new one. If those displaced the old ones, it would retry them in vain until delivery.timeout.ms (KAFKA-9199).
+	// of batches to the new one. If those displaced the old ones, it would retry them in vain until delivery.timeout.ms
+	// (KAFKA-9199).
 	if e := b.LeaderEpoch(); e != p.leaderEpoch {
 		p.leaderEpoch = e
 		if p.N > 0 {

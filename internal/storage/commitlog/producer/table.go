@@ -54,7 +54,8 @@ func (s *Table) Check(b record.Batch, g Guard, fromZero bool) (dup *Batch, err e
 			return nil, errNotInTransaction
 		}
 		if first := b.BaseSequence(); fromZero && first != 0 {
-			return nil, code.Errorf(code.OutOfOrderSequenceNumber, "producer %d begins with sequence number %d, and records before that have not arrived; send those first", b.ProducerID(), first)
+			return nil, code.Errorf(code.OutOfOrderSequenceNumber, "producer %d begins with sequence number %d, "+
+				"and records before that have not arrived; send those first", b.ProducerID(), first)
 		}
 		return nil, nil
 	}
@@ -66,17 +67,21 @@ func (s *Table) Check(b record.Batch, g Guard, fromZero bool) (dup *Batch, err e
 	}
 	switch {
 	case epoch < p.Epoch:
-		return nil, code.Errorf(code.InvalidProducerEpoch, "producer %d sent epoch %d, but the log has seen %d; a newer instance has taken over", p.ID, epoch, p.Epoch)
+		return nil, code.Errorf(code.InvalidProducerEpoch, "producer %d sent epoch %d, but the log has seen %d; "+
+			"a newer instance has taken over", p.ID, epoch, p.Epoch)
 	case epoch > p.Epoch:
 		if first != 0 {
-			return nil, code.Errorf(code.OutOfOrderSequenceNumber, "producer %d starts its new epoch %d with sequence number %d; it has to start with 0", p.ID, epoch, first)
+			return nil, code.Errorf(code.OutOfOrderSequenceNumber, "producer %d starts its new epoch %d with sequence number "+
+				"%d; it has to start with 0", p.ID, epoch, first)
 		}
 	case p.N > 0:
 		if want := record.AddSequence(p.Batches[p.N-1].Seq, 1); first != want {
-			return nil, code.Errorf(code.OutOfOrderSequenceNumber, "producer %d with epoch %d sent sequence number %d, but %d is next", p.ID, epoch, first, want)
+			return nil, code.Errorf(code.OutOfOrderSequenceNumber, "producer %d with epoch %d sent sequence number %d, "+
+				"but %d is next", p.ID, epoch, first, want)
 		}
 	case p.LastMarker >= 0 && first != 0: // the marker brought the epoch
-		return nil, code.Errorf(code.OutOfOrderSequenceNumber, "producer %d starts its new epoch %d with sequence number %d; it has to start with 0", p.ID, epoch, first)
+		return nil, code.Errorf(code.OutOfOrderSequenceNumber, "producer %d starts its new epoch %d with sequence number "+
+			"%d; it has to start with 0", p.ID, epoch, first)
 	}
 	switch open := p.TxnStart >= 0 && p.Epoch == epoch; {
 	case open && !b.IsTransactional():
@@ -89,7 +94,8 @@ func (s *Table) Check(b record.Batch, g Guard, fromZero bool) (dup *Batch, err e
 
 // errNotInTransaction refuses the first records of a transaction if its coordinator does not know the partition, or has
 // ended the transaction since it was asked. Nobody would end it again.
-var errNotInTransaction = code.Errorf(code.InvalidTxnState, "the records belong to no transaction that is open; abort it, and begin another one")
+var errNotInTransaction = code.Errorf(code.InvalidTxnState, "the records belong to no transaction that is open; "+
+	"abort it, and begin another one")
 
 // CheckMarker checks whether a marker may end a producer's transaction. repeated is the offset of the marker if the log
 // already has it, or -1. newEpoch says that the marker brings the producer another epoch (KIP-890).
@@ -102,14 +108,18 @@ func (s *Table) CheckMarker(b record.Batch, g Guard, newEpoch bool) (repeated in
 	switch epoch := b.ProducerEpoch(); {
 	case !ok:
 		return noMarker, code.Errorf(code.InvalidRecord, "the marker of producer %d cannot be read", p.ID)
-	case epoch < p.Epoch, newEpoch && epoch == p.Epoch && p.TxnStart >= 0: // in the second case, it is late, and the next transaction has begun
-		return noMarker, code.Errorf(code.InvalidProducerEpoch, "a marker of producer %d has epoch %d, but the log has seen %d", p.ID, epoch, p.Epoch)
+	case epoch < p.Epoch, newEpoch && epoch == p.Epoch && p.TxnStart >= 0:
+		// In the second case, it is late, and the next transaction has begun.
+		return noMarker, code.Errorf(code.InvalidProducerEpoch, "a marker of producer %d has epoch %d, "+
+			"but the log has seen %d", p.ID, epoch, p.Epoch)
 	case coordinator < p.Coordinator:
-		return noMarker, code.Errorf(code.TransactionCoordinatorFenced, "a marker of producer %d comes from coordinator epoch %d, but the log has seen %d", p.ID, coordinator, p.Coordinator)
+		return noMarker, code.Errorf(code.TransactionCoordinatorFenced, "a marker of producer %d comes from coordinator "+
+			"epoch %d, but the log has seen %d", p.ID, coordinator, p.Coordinator)
 	case newEpoch && epoch == p.Epoch:
 		return p.LastMarker, nil
 	case g != 0 && (p.TxnStart < 0 || p.idle() != g):
-		return noMarker, code.Errorf(code.ConcurrentTransactions, "the transaction of producer %d has ended or got more records in the meantime", p.ID)
+		return noMarker, code.Errorf(code.ConcurrentTransactions, "the transaction of producer %d has ended or got more "+
+			"records in the meantime", p.ID)
 	}
 	return noMarker, nil
 }

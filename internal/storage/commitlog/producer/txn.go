@@ -48,7 +48,8 @@ func LongestOf(list []Aborted) (longest int64) {
 	return min(longest, math.MaxInt64/2)
 }
 
-// Transaction reports whether a producer in the heap has an open transaction in that epoch, and returns the guard for its next one.
+// Transaction reports whether a producer in the heap has an open transaction in that epoch, and returns the guard for its
+// next one.
 func (s *Table) Transaction(id int64, epoch int16) (open bool, g Guard) {
 	p := s.m[id]
 	if p == nil {

@@ -155,7 +155,12 @@ func AppendSnapshot(b []byte, s Snapshot) []byte {
 // ParseSnapshot returns nil if b is not what AppendSnapshot writes.
 func ParseSnapshot(b []byte) *Snapshot {
 	r := framing.NewReader(b)
-	s := &Snapshot{Producers: producer.ReadList(r), Idle: producer.ReadIdleRefs(r), HighWatermark: r.Uint(), Ended: producer.ReadEnded(r)}
+	s := &Snapshot{
+		Producers:     producer.ReadList(r),
+		Idle:          producer.ReadIdleRefs(r),
+		HighWatermark: r.Uint(),
+		Ended:         producer.ReadEnded(r),
+	}
 	if r.Bad() {
 		return nil
 	}

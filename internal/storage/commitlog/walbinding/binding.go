@@ -1,11 +1,12 @@
 // Package walbinding ties a write-ahead log to its log directory. It knows where that log is, what its entries look like, and
 // whether a start has all of them.
 //
-// The log is in the log directory, or on another volume. There it can disappear while the directory stays. One rule keeps that from
-// going unnoticed: meta.properties names the log from before its first commit until all its entries are durable in the segments.
+// The log is in the log directory, or on another volume. There it can disappear while the directory stays. One rule keeps
+// that from going unnoticed: meta.properties names the log from before its first commit until all its entries are durable
+// in the segments.
 //
-// A directory calls [New], [Binding.FindPrevious] before it changes anything, [Binding.ReadPrevious] and [Binding.Retire] if it has
-// to recover its logs, and [Binding.Start]. A clean stop calls [Binding.Remove], and every stop [Binding.Close].
+// A directory calls [New], [Binding.FindPrevious] before it changes anything, [Binding.ReadPrevious] and [Binding.Retire]
+// if it has to recover its logs, and [Binding.Start]. A clean stop calls [Binding.Remove], and every stop [Binding.Close].
 // docs/reference/format/write-ahead-log.md has the formats.
 package walbinding
 
