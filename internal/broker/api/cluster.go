@@ -162,7 +162,7 @@ func (api *clusterAPIs) moveTo(topic string, index int32, path string) error {
 }
 
 func dirtOf(l *commitlog.Log) *wire.Tags {
-	d := l.Dirt()
+	d := l.Compactor().Dirt()
 	about := struct {
 		Dirty     int64  // bytes
 		Compacted int64  // ms since 1970, or 0

@@ -445,8 +445,8 @@ func (api *partitionAPIs) producersOf(
 
 	var producers []commitlog.ProducerState
 	if onlyOpen {
-		producers = p.Log().OpenProducers()
-	} else if producers, err = p.Log().Producers(); err != nil {
+		producers = p.Log().Producers().WithOpenTransaction()
+	} else if producers, err = p.Log().Producers().All(); err != nil {
 		return err
 	}
 

@@ -402,7 +402,7 @@ func (api *transactionAPIs) enlistSlots(ctx context.Context, s *scratch, calls [
 			l.err = err
 			continue
 		}
-		open, guard := l.partition.Log().Transaction(id, epoch)
+		open, guard := l.partition.Log().Producers().Transaction(id, epoch)
 		if open {
 			continue
 		}

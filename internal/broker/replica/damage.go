@@ -98,7 +98,7 @@ func (p *Partition) dropDamagedEnd(d *commitlog.Damage, epoch int32) bool {
 
 	return p.shortenAndUnlock(lifecycle.Truncate, func(l *commitlog.Log) error {
 		if start := l.Bounds().Start; d.From <= start {
-			return l.ResetWith(start, l.SeedAt(start))
+			return l.ResetWith(start, l.Producers().SeedAt(start))
 		}
 		return l.Truncate(d.From)
 	}) == nil

@@ -92,7 +92,7 @@ func (p *Partition) receive(at position, d *wire.FetchResponsePartitionData) (ch
 		p.tier.trustLog()
 		p.log.repeat(func(l *commitlog.Log) error { return l.AppendCopied(batches, compacted) })
 		if value, _ := d.Tags.Field(tagged.MirrorFloor); len(value) == 8 {
-			p.Log().RaiseFloor(int64(binary.BigEndian.Uint64(value)))
+			p.Log().Compactor().RaiseFloor(int64(binary.BigEndian.Uint64(value)))
 		}
 	} else if !p.dir().Full() || p.Log().Failed() != nil {
 		p.mu.Unlock()
@@ -116,7 +116,7 @@ func (p *Partition) receive(at position, d *wire.FetchResponsePartitionData) (ch
 	return changed, cmp.Or(refused, err)
 }
 
-// compactedTo returns what the leader says about the gaps in its records; see commitlog.Log.CompactedTo.
+// compactedTo returns what the leader says about the gaps in its records; see commitlog.LogCompactor.CompactedTo.
 func compactedTo(d *wire.FetchResponsePartitionData) int64 {
 	if value, _ := d.Tags.Field(tagged.CompactedTo); len(value) == 8 {
 		return int64(binary.BigEndian.Uint64(value))
@@ -150,7 +150,7 @@ func (p *Partition) makeStart(at position, first record.Batch) (position, error)
 	if b.Start < b.End || first.BaseOffset() >= b.End || first.LastOffset() < b.End {
 		return at, nil
 	}
-	seed := p.Log().SeedAt(first.BaseOffset())
+	seed := p.Log().Producers().SeedAt(first.BaseOffset())
 	if err := p.shorten(at, func(l *commitlog.Log) error { return l.ResetWith(first.BaseOffset(), seed) }); err != nil {
 		return at, err
 	}
@@ -176,7 +176,7 @@ func (p *Partition) diverged(at position, e int32, end int64) error {
 		}
 		b := l.Bounds()
 		if end < b.Start {
-			return l.ResetWith(end, l.SeedAt(end))
+			return l.ResetWith(end, l.Producers().SeedAt(end))
 		}
 		return l.Truncate(min(end, b.End))
 	})

@@ -90,8 +90,8 @@ func (p *Partition) inspect(mirror string, target mirroring.Target) mirroring.Re
 		return mirroring.Passed.Because("the log on broker %d starts at offset %d", p.self, b.Start)
 	case prefix.Splits:
 		return mirroring.Refused.Because("the offset is inside a batch")
-	case log.Floor() > target.End:
-		return mirroring.Passed.Because("the mirror has raised the floor to offset %d", log.Floor())
+	case log.Compactor().Floor() > target.End:
+		return mirroring.Passed.Because("the mirror has raised the floor to offset %d", log.Compactor().Floor())
 	case prefix.Compacted > prefix.Stable:
 		return mirroring.Passed.Because("broker %d has compacted its log up to offset %d", p.self, prefix.Compacted)
 	case p.leads() && tier != nil && tier.End > max(prefix.Stable, tier.Start):

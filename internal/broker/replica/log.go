@@ -111,7 +111,7 @@ func (l *replicaLog) switchOver() {
 	l.detach()
 
 	c.log.SetHighWatermark(l.hw.Load())
-	c.log.RaiseFloor(l.current().Floor())
+	c.log.Compactor().RaiseFloor(l.current().Compactor().Floor())
 	if l.rolled != nil {
 		c.log.OnRoll(l.rolled)
 	}

@@ -117,7 +117,7 @@ func (s *Set) OpenTransactions() (all []OpenTransaction) {
 		if _, leads := p.Leading(); !leads || p.Log().Options().Standby {
 			continue
 		}
-		for _, t := range p.Log().OpenTransactions() {
+		for _, t := range p.Log().Producers().OpenTransactions() {
 			if mirroring.IsMirrored(t.Producer) && p.Log().Mirror() != "" {
 				continue
 			}
@@ -129,7 +129,7 @@ func (s *Set) OpenTransactions() (all []OpenTransaction) {
 
 // OpenTransaction returns a producer's open transaction in the partition, if it has one.
 func (p *Partition) OpenTransaction(producer int64) (OpenTransaction, bool) {
-	t, open := p.Log().OpenTransaction(producer)
+	t, open := p.Log().Producers().OpenTransaction(producer)
 	if !open {
 		return OpenTransaction{}, false
 	}

@@ -41,7 +41,7 @@ func (p *Partition) abortMirrored() error {
 
 	log := p.Log()
 	now := log.Now()
-	open := log.OpenTransactions()
+	open := log.Producers().OpenTransactions()
 	open = slices.DeleteFunc(open, func(t commitlog.OpenTransaction) bool { return !mirroring.IsMirrored(t.Producer) })
 	slices.SortFunc(open, func(a, b commitlog.OpenTransaction) int { return cmp.Compare(a.First, b.First) })
 
@@ -96,7 +96,7 @@ func (p *Partition) AppendMirrored(ctx context.Context, e *Produced, a mirroring
 	}
 
 	// The floor moves under the lock that has checked the epoch. So a mirror that is fenced cannot raise it any more.
-	raised := a.HasFloor && p.writer.standby && p.Log().RaiseFloor(a.Floor)
+	raised := a.HasFloor && p.writer.standby && p.Log().Compactor().RaiseFloor(a.Floor)
 	start := min(a.Start, p.startLimit())
 
 	// An empty log skips to the source's start. It gets a batch in any case, so that the high watermark tells when the
@@ -138,7 +138,7 @@ func (p *Partition) AppendMirrored(ctx context.Context, e *Produced, a mirroring
 // startLimit returns the offset that the start must not pass, because a failover may truncate the log there.
 func (p *Partition) startLimit() int64 {
 	if log := p.Log(); log.Options().Standby {
-		return log.Floor()
+		return log.Compactor().Floor()
 	}
 	return math.MaxInt64
 }

@@ -76,7 +76,7 @@ func TestTheGapsOfAMirrorAreNoPurges(t *testing.T) {
 		c.expectLogs(1, 0, 5, 9)
 
 		for _, b := range c.brokers {
-			if purged := b.partition("t").Log().Purged(); purged != 0 {
+			if purged := b.partition("t").Log().Compactor().Purged(); purged != 0 {
 				t.Errorf("broker %d believes that something before offset %d was purged", b.id, purged)
 			}
 		}
@@ -104,7 +104,7 @@ func TestACopyOfACompactedMirrorKnowsWhatWasPurged(t *testing.T) {
 
 		c.reassign(all...)
 		c.awaitISR(3)
-		purged, copied := leader.partition("t").Log().Purged(), c.brokers[2].partition("t").Log().Purged()
+		purged, copied := leader.partition("t").Log().Compactor().Purged(), c.brokers[2].partition("t").Log().Compactor().Purged()
 		if purged == 0 || copied < purged || copied > 100 {
 			t.Errorf("the leader has purged up to offset %d, and the follower believes in %d", purged, copied)
 		}
@@ -162,7 +162,7 @@ func TestANewLeaderAbortsWhatAMirrorHasLeftOpen(t *testing.T) {
 		c.expectLogs(2, 3, 4)
 
 		follower := c.brokers[2].partition("t")
-		if aborted, err := follower.Log().Aborted(0, 5); follower.LastStable() != 5 || len(aborted) != 1 {
+		if aborted, err := follower.Log().Txns().Aborted(0, 5); follower.LastStable() != 5 || len(aborted) != 1 {
 			t.Errorf("the last stable offset is %d, and aborted are %v; %v", follower.LastStable(), aborted, err)
 		}
 	})
@@ -183,8 +183,8 @@ func TestAMirrorTopicMovesBetweenDirectories(t *testing.T) {
 		b.mirror(0, plain, 1<<40+1<<34)
 		c.expectLogs(1, 1<<40+2, 1<<40+1<<33, 1<<40+1<<34)
 
-		if file := p.Log().Segments()[0].Path; !strings.HasPrefix(file, b.path(1)) || p.Log().Purged() > p.Start() {
-			t.Errorf("the log is in %s, and purged up to %d", file, p.Log().Purged())
+		if file := p.Log().Segments()[0].Path; !strings.HasPrefix(file, b.path(1)) || p.Log().Compactor().Purged() > p.Start() {
+			t.Errorf("the log is in %s, and purged up to %d", file, p.Log().Compactor().Purged())
 		}
 	})
 }

@@ -53,12 +53,12 @@ func (m *move) copy(ctx context.Context) error {
 	m.cuts = m.log.cuts.Load()
 
 	if start > 0 || to.Bounds().End > 0 { // it may be what an interrupted move has left
-		if err := to.ResetWith(start, from.SeedAt(start)); err != nil {
+		if err := to.ResetWith(start, from.Producers().SeedAt(start)); err != nil {
 			return err
 		}
 	}
-	from.PinEmpty(moveCopy, start, movePinTTL)
-	defer from.Unpin(moveCopy.ID)
+	from.Compactor().PinEmpty(moveCopy, start, movePinTTL)
+	defer from.Compactor().Unpin(moveCopy.ID)
 
 	if err := m.catchUp(ctx); err != nil {
 		return err
@@ -181,15 +181,15 @@ func (m *move) transfer(class iosched.Class) (int, error) {
 	if err := from.Read(&s, at, end, chunk, true, commitlog.ReadBytes.As(class)); err != nil {
 		return 0, err
 	}
-	if !from.Pin(moveCopy, at, movePinTTL) {
+	if !from.Compactor().Pin(moveCopy, at, movePinTTL) {
 		return 0, errors.New("the log was truncated during the move, or compacted as it began")
 	}
 
 	if first := s.FirstOffset(); first < at { // the log starts within a batch, and so will the copy
-		if err := to.ResetWith(first, to.SeedAt(first)); err != nil {
+		if err := to.ResetWith(first, to.Producers().SeedAt(first)); err != nil {
 			return 0, err
 		}
 	}
 	b := s.Bytes()
-	return len(b), to.AppendCopied(b, from.CompactedTo())
+	return len(b), to.AppendCopied(b, from.Compactor().CompactedTo())
 }

@@ -37,9 +37,9 @@ type ReadResult struct {
 	Aborted []commitlog.AbortedTxn
 	// Remote says that the records are in the store, and Loading that they have yet to arrive. Readers are woken then.
 	Remote, Loading bool
-	// CompactedTo comes with the records for a follower; see commitlog.Log.CompactedTo.
+	// CompactedTo comes with the records for a follower; see commitlog.LogCompactor.CompactedTo.
 	CompactedTo int64
-	// Floor is for the follower of a standby, and otherwise 0; see commitlog.Log.Floor.
+	// Floor is for the follower of a standby, and otherwise 0; see commitlog.LogCompactor.Floor.
 	Floor int64
 	// Seed comes with code.OffsetMovedToTieredStorage.
 	Seed commitlog.Seed
@@ -115,7 +115,7 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 		case b.Start > 0 && end <= b.Start && q.FetchedEpoch < l.EpochAt(b.Start) && !p.inSync(q.FollowerID):
 			// Its log may diverge before the start of this one. Truncating would leave the transactions there open.
 			return p.tier.orderRestart(l, q, b, tier, out)
-		case diverging && end < l.Purged() && !p.inSync(q.FollowerID): // compaction may have removed whole epochs
+		case diverging && end < l.Compactor().Purged() && !p.inSync(q.FollowerID): // compaction may have removed whole epochs
 			return orderResync(l, out)
 		}
 		if diverging {
@@ -136,12 +136,12 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 			return orderRecopy(q, b, out)
 		}
 		if q.empty() {
-			l.PinEmpty(q.copy(), q.Offset, p.pinTTL())
+			l.Compactor().PinEmpty(q.copy(), q.Offset, p.pinTTL())
 		} else if err := p.pin(l, q, out); err != nil {
 			return err
 		}
 		if l.Mirror() != "" {
-			out.Floor = l.Floor()
+			out.Floor = l.Compactor().Floor()
 		}
 	}
 	return p.readLog(l, q, b, tier, out)
@@ -176,11 +176,11 @@ func (p *Partition) readLog(l *commitlog.Log, q *ReadQuery, b commitlog.Bounds, 
 			out.Data.Release()
 			return err
 		}
-		out.CompactedTo = l.CompactedTo()
+		out.CompactedTo = l.Compactor().CompactedTo()
 	}
 
 	if q.Committed && out.Data.Len() > 0 {
-		if out.Aborted, err = l.Aborted(out.Data.FirstOffset(), out.Data.EndOffset()); err != nil {
+		if out.Aborted, err = l.Txns().Aborted(out.Data.FirstOffset(), out.Data.EndOffset()); err != nil {
 			out.Data.Release()
 			return p.unlessGone(p.unlessRepairable(err))
 		}
@@ -199,7 +199,7 @@ func (p *Partition) readLog(l *commitlog.Log, q *ReadQuery, b commitlog.Bounds, 
 // readFrom reads the query's records below limit. A reader of committed records stops where damage has left their outcome unknown.
 func (q *ReadQuery) readFrom(l *commitlog.Log, limit int64, into *commitlog.Slice) error {
 	if q.Committed {
-		switch d := l.Undecided(q.Offset, limit); {
+		switch d := l.Txns().Undecided(q.Offset, limit); {
 		case d == nil:
 		case d.From <= q.Offset:
 			into.Release()

@@ -33,7 +33,7 @@ func (q *ReadQuery) empty() bool { return q.FetchedEpoch < 0 && q.FollowerStart 
 // pin keeps the tombstones and markers that a follower has yet to fetch. It returns an error if it has missed some.
 func (p *Partition) pin(l *commitlog.Log, q *ReadQuery, out *ReadResult) error {
 	switch {
-	case l.Pin(q.copy(), q.Offset, p.pinTTL()):
+	case l.Compactor().Pin(q.copy(), q.Offset, p.pinTTL()):
 		return nil
 	case p.inSync(q.FollowerID):
 		// It has lost records, and the controller does not know. It must not be elected with an empty log, so it waits
@@ -47,7 +47,7 @@ func (p *Partition) pin(l *commitlog.Log, q *ReadQuery, out *ReadResult) error {
 // lacks committed records.
 func orderResync(l *commitlog.Log, out *ReadResult) error {
 	out.restartAt(l, l.Bounds().Start)
-	out.HighWatermark = l.Purged()
+	out.HighWatermark = l.Compactor().Purged()
 	return code.OffsetOutOfRange
 }
 
@@ -56,14 +56,14 @@ func orderResync(l *commitlog.Log, out *ReadResult) error {
 func (r *ReadResult) restartAt(l *commitlog.Log, start int64) {
 	r.LogStart = start
 	if start > 0 {
-		r.Seed = l.SeedAt(start)
+		r.Seed = l.Producers().SeedAt(start)
 	}
 }
 
 // resync empties the log of a follower, which continues at start with the producers in a seed.
 func (p *Partition) resync(at position, start int64, seed commitlog.Seed) error {
 	if len(seed) == 0 && start <= at.start { // it knows the producers before its own start itself
-		seed = p.Log().SeedAt(start)
+		seed = p.Log().Producers().SeedAt(start)
 	}
 	return p.shorten(at, func(l *commitlog.Log) error { return l.ResetWith(start, seed) })
 }
@@ -71,7 +71,7 @@ func (p *Partition) resync(at position, start int64, seed commitlog.Seed) error 
 // truncate removes what the leader does not have, like diverged. After an unclean election that can include records
 // whose predecessors compaction has removed here. The leader still has those, so the follower resyncs.
 func (p *Partition) truncate(at position, epoch int32, end int64) error {
-	compacted := max(p.Log().Dirt().From, p.Log().Purged())
+	compacted := max(p.Log().Compactor().Dirt().From, p.Log().Compactor().Purged())
 	if err := p.diverged(at, epoch, end); err != nil {
 		return err
 	}

@@ -80,7 +80,7 @@ func (b *broker) keys() string {
 		batch, after, err := record.Next(rest)
 		must(b.c.t, err)
 		rest = after
-		aborted, err := p.Log().Aborted(batch.BaseOffset(), batch.NextOffset())
+		aborted, err := p.Log().Txns().Aborted(batch.BaseOffset(), batch.NextOffset())
 		if err != nil {
 			b.c.t.Fatal(err)
 		}
@@ -149,7 +149,7 @@ func TestReplicaThatMissedAPurgeResyncs(t *testing.T) {
 				leader.put(transactional, "committed", "v")
 				leader.endTransaction(true)
 				leader.churn()
-				if leader.partition("t").Log().Purged() == 0 {
+				if leader.partition("t").Log().Compactor().Purged() == 0 {
 					t.Fatal("the absent replica keeps the leader from purging")
 				}
 				meanwhile(c)

@@ -65,7 +65,7 @@ func (p *Partition) setTruncations(all metadata.Truncations) {
 
 	p.truncations = all
 	if _, due := p.dueTruncation(); due {
-		p.Log().Hold()
+		p.Log().Compactor().Hold()
 	}
 }
 
@@ -76,7 +76,7 @@ func (p *Partition) beginTruncation(d isr.Partition, to int64) {
 	p.life.Apply(lifecycle.Truncate)
 	p.life.Admit(d)
 
-	p.Log().Hold()
+	p.Log().Compactor().Hold()
 	p.log.detach() // a move begins anew
 	p.proposer.s.truncator.add(truncationJob{p, to, slices.Contains(d.ISR, p.self)})
 }

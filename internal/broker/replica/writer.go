@@ -55,7 +55,7 @@ func (w *writer) admit(e *commitlog.Entry, log *commitlog.Log, id commitlog.ID) 
 		return false
 	}
 
-	if _, open := log.OpenTransaction(producer); !open {
+	if _, open := log.Producers().OpenTransaction(producer); !open {
 		e.LastOffset = log.Bounds().End - 1 // it may repeat a marker that is not committed yet
 		return false
 	}
@@ -81,7 +81,7 @@ func (w *writer) continueOwn(batches []byte, log *commitlog.Log) {
 	}
 
 	own := map[int64]bool{} // by the ids that come back
-	for _, t := range log.OpenTransactions() {
+	for _, t := range log.Producers().OpenTransactions() {
 		if !mirroring.IsMirrored(t.Producer) {
 			own[t.Producer|mirroring.ProducerBit] = true
 		}

@@ -102,7 +102,7 @@ func replayBatch(b record.Batch, from int64, codecs *record.Codecs, apply func(m
 
 // end appends a marker for each open transaction of a replica that is being filled.
 func (o *outcomes) end(log *commitlog.Log, fill *replica.Fill) error {
-	open := log.OpenTransactions()
+	open := log.Producers().OpenTransactions()
 	slices.SortFunc(open, func(a, b commitlog.OpenTransaction) int { return cmp.Compare(a.Producer, b.Producer) })
 
 	for _, t := range open {

@@ -49,7 +49,7 @@ func partOf(p *replica.Partition, epoch int32, start, end int64, tier *metadata.
 		out.Epoch = epochAt(out.End - 1)
 	}
 	if log := p.Log(); log.Options().Compact {
-		out.CleanedAt = max(0, log.Dirt().Cleaned.UnixMilli())
+		out.CleanedAt = max(0, log.Compactor().Dirt().Cleaned.UnixMilli())
 	}
 	return out
 }

@@ -42,7 +42,7 @@ func (u *lastUpload) age(now time.Time, tier *metadata.Tier) time.Duration {
 // uploadDue reports whether stable records have piled up or waited long enough.
 func (l *leader) uploadDue(now time.Time, tier *metadata.Tier) bool {
 	waited := l.lastUpload.age(now, tier)
-	o, stable := l.topicOptions(), l.replica.Log().Final()
+	o, stable := l.topicOptions(), l.replica.Log().Compactor().Final()
 	if stable <= tier.End || o.paused {
 		return false
 	}
@@ -68,7 +68,7 @@ func (l *leader) upload(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	began, stable := time.Now(), l.replica.Log().Final()
+	began, stable := time.Now(), l.replica.Log().Compactor().Final()
 
 	b, err := l.beginExtent(ctx, d, buffer.bytes()[:0], stable)
 	if err != nil {
@@ -119,11 +119,11 @@ func (l *leader) fill(b *builder, from, limit int64) error {
 		return fmt.Errorf("the log has no batch from offset %d to %d", from, limit)
 	}
 
-	if d := log.Undecided(from, b.extent.End); d != nil {
+	if d := log.Txns().Undecided(from, b.extent.End); d != nil {
 		return fmt.Errorf("read offset %d for an upload: %w", from, d)
 	}
 
-	aborted, err := log.AbortedSpans(from, b.extent.End)
+	aborted, err := log.Txns().AbortedSpans(from, b.extent.End)
 	if err != nil {
 		return fmt.Errorf("read the aborted transactions from offset %d for an upload: %w", from, err)
 	}
@@ -133,7 +133,7 @@ func (l *leader) fill(b *builder, from, limit int64) error {
 		// If the marker is lost with the log's end, the transaction must not hide its producer's later records.
 		b.meta.Sealed = b.meta.Sealed || t.Marker >= b.extent.End
 	}
-	if seed := log.SeedAt(b.extent.End); len(seed) <= maxSeedBytes {
+	if seed := log.Producers().SeedAt(b.extent.End); len(seed) <= maxSeedBytes {
 		b.meta.Producers = seed
 	}
 	return nil

@@ -14,8 +14,8 @@ import (
 // abortedTxnSize is the size of an producer.Aborted in memory.
 const abortedTxnSize = 32
 
-// logTxns tells readers about the transactions of a log, wherever they are kept.
-type logTxns struct {
+// LogTxns tells readers about the transactions of a log, wherever they are kept.
+type LogTxns struct {
 	*logBase
 	store *segmentStore
 
@@ -34,23 +34,23 @@ type AbortedSpan struct {
 
 // Aborted returns the aborted transactions with records from offset from to offset to, which a reader of committed records
 // has to leave out, ordered by their markers. For old records it may read from the disk, and fail like Read.
-func (l *Log) Aborted(from, to int64) (list []AbortedTxn, err error) {
-	err = l.txns.eachAborted(from, to, iosched.Consume,
+func (lt *LogTxns) Aborted(from, to int64) (list []AbortedTxn, err error) {
+	err = lt.eachAborted(from, to, iosched.Consume,
 		func() { list = nil },
 		func(t producer.Aborted) { list = append(list, AbortedTxn{t.Producer, t.Start}) })
 	return list, err
 }
 
 // AbortedSpans is Aborted with the markers.
-func (l *Log) AbortedSpans(from, to int64) (list []AbortedSpan, err error) {
-	err = l.txns.eachAborted(from, to, iosched.Bulk,
+func (lt *LogTxns) AbortedSpans(from, to int64) (list []AbortedSpan, err error) {
+	err = lt.eachAborted(from, to, iosched.Bulk,
 		func() { list = nil },
 		func(t producer.Aborted) { list = append(list, AbortedSpan{AbortedTxn{t.Producer, t.Start}, t.Marker}) })
 	return list, err
 }
 
 // abortedOverlapping returns what eachAborted finds.
-func (lt *logTxns) abortedOverlapping(from, to int64, class iosched.Class) (list []producer.Aborted, err error) {
+func (lt *LogTxns) abortedOverlapping(from, to int64, class iosched.Class) (list []producer.Aborted, err error) {
 	err = lt.eachAborted(from, to, class,
 		func() { list = nil },
 		func(t producer.Aborted) { list = append(list, t) })
@@ -58,14 +58,14 @@ func (lt *logTxns) abortedOverlapping(from, to int64, class iosched.Class) (list
 }
 
 // abortedBetween returns the aborted transactions whose markers are from offset from up to offset to.
-func (lt *logTxns) abortedBetween(from, to int64, class iosched.Class) ([]producer.Aborted, error) {
+func (lt *LogTxns) abortedBetween(from, to int64, class iosched.Class) ([]producer.Aborted, error) {
 	list, err := lt.abortedOverlapping(from, to, class)
 	return producer.EndingIn(list, from, to), err
 }
 
 // eachAborted calls visit for the aborted transactions that begin before offset to, and end at offset from or later. If the
 // segments change meanwhile, it calls restart and begins again.
-func (lt *logTxns) eachAborted(from, to int64, class iosched.Class, restart func(), visit func(producer.Aborted)) error {
+func (lt *LogTxns) eachAborted(from, to int64, class iosched.Class, restart func(), visit func(producer.Aborted)) error {
 	ss := lt.store
 	for {
 		// The lists of one moment belong together: each transaction is either before StoredTo or in txns.aborted.
@@ -228,7 +228,7 @@ func (ls *logSummarizer) storeAborted() {
 
 // unstoreAborted takes the aborted transactions of segment i back into memory, before a truncation to offset to in it. It returns
 // a function that completes this, and is called with st held. change and mu are held.
-func (lt *logTxns) unstoreAborted(i int, to int64) (commit func(), err error) {
+func (lt *LogTxns) unstoreAborted(i int, to int64) (commit func(), err error) {
 	ss := lt.store
 	s := ss.segs[i]
 	ss.st.Lock()

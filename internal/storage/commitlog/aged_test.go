@@ -252,7 +252,7 @@ func TestATruncationReadsAtMostASegment(t *testing.T) {
 	a.fs.reset()
 	a.must(a.l.Truncate(committed))
 	a.wantRead("a truncation before the checkpoint", agedSegment)
-	if _, open := a.l.OpenTransaction(2); !open {
+	if _, open := a.l.Producers().OpenTransaction(2); !open {
 		t.Error("the transaction is not open again")
 	}
 
@@ -668,7 +668,7 @@ func (a *agedLog) compareWith(history []record.Batch, r *rand.Rand, step int) {
 	from := r.Int64N(end + 1)
 	to := from + r.Int64N(end-from+1)
 	want := slices.DeleteFunc(slices.Clone(aborted), func(t AbortedSpan) bool { return t.Marker < from || t.First >= to })
-	if got, err := a.l.AbortedSpans(from, to); err != nil || !slices.Equal(got, want) {
+	if got, err := a.l.Txns().AbortedSpans(from, to); err != nil || !slices.Equal(got, want) {
 		a.t.Fatalf("step %d: from %d to %d, %v are aborted, want %v; %v", step, from, to, got, want, err)
 	}
 

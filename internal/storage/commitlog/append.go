@@ -17,9 +17,9 @@ type Entry struct {
 	// Records holds one or more batches of magic 2 whose bytes have been checked. Append
 	// writes the base offset and the leader epoch into them.
 	Records []byte
-	// Guard is what Log.Transaction returned before the coordinator confirmed that the producer's transaction has the
+	// Guard is what LogProducers.Transaction returned before the coordinator confirmed that the producer's transaction has the
 	// partition. Only the first records of a transaction need it. With 0, they need no coordinator.
-	// A marker can have the one from Log.OpenTransactions: then it only counts if the producer has written nothing since.
+	// A marker can have the one from LogProducers.OpenTransactions: then it only counts if the producer has written nothing since.
 	Guard Guard
 	// Client marks records of a producer, whose sequence numbers and size are checked.
 	Client bool

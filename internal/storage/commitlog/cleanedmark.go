@@ -15,7 +15,7 @@ import (
 const reachExtension = ".cleaned"
 
 // storeReach makes it durable that a cleaning has used the records before an offset. change is held.
-func (lc *logCompactor) storeReach(reach int64) error {
+func (lc *LogCompactor) storeReach(reach int64) error {
 	if reach <= lc.reach {
 		return nil
 	}
@@ -38,7 +38,7 @@ func (lc *logCompactor) storeReach(reach int64) error {
 
 // dropReaches removes the files for offsets before one. A file that stays only overstates the reach, so errors are ignored.
 // change is held.
-func (lc *logCompactor) dropReaches(before int64) {
+func (lc *LogCompactor) dropReaches(before int64) {
 	lc.reach = 0
 
 	stored, _ := lc.dir().reaches()

@@ -239,21 +239,6 @@ func (p *pace) wait(ctx context.Context, n int64) error {
 	return ctx.Err()
 }
 
-// Dirt says how dirty a log is.
-type Dirt struct {
-	// Clean and Dirty are the bytes that a cleaner has seen, and that it has not. The active segment counts as dirty.
-	Clean, Dirty int64
-	// From is the first dirty offset.
-	From int64
-	// Cleaned is the time of the last cleaning, or zero.
-	Cleaned time.Time
-	// Problem is why the log cannot be cleaned, or nil.
-	Problem error
-}
-
-// Dirt returns how dirty the log is.
-func (l *Log) Dirt() (d Dirt) { return l.compactor.dirt() }
-
 // cleanerMetrics have the names that Kafka's JMX beans get from Prometheus' exporter.
 type cleanerMetrics struct {
 	dirtiest, delay, recopied, buffer, took atomic.Int64

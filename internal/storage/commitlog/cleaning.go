@@ -25,7 +25,7 @@ type cleaning struct {
 	filter    *compaction.Filter
 	now       int64 // when it began, in ms
 	store     *segmentStore
-	compactor *logCompactor
+	compactor *LogCompactor
 	// commit is Log.replaceCleaned.
 	commit func(old []*segment, with *segment, cuts uint32, gone []int64, purged, reach int64) error
 

@@ -11,9 +11,9 @@ import (
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
-// logCompactor knows how far compaction has come in a log, what can be cleaned next, and which copies it has to wait for.
+// LogCompactor knows how far compaction has come in a log, what can be cleaned next, and which copies it has to wait for.
 // purge.go has the latter. A cleaning does the work.
-type logCompactor struct {
+type LogCompactor struct {
 	*logBase
 	store *segmentStore
 
@@ -108,7 +108,7 @@ type Cleaned struct {
 }
 
 // cleanable returns what can be cleaned at now, in ms.
-func (lc *logCompactor) cleanable(now int64) cleanable {
+func (lc *LogCompactor) cleanable(now int64) cleanable {
 	o := lc.opts.Load()
 	lc.store.st.Lock()
 	defer lc.store.st.Unlock()
@@ -121,7 +121,7 @@ func (lc *logCompactor) cleanable(now int64) cleanable {
 }
 
 // noteCleaned notes that a cleaning has seen all records before offset to at the time ms, unless the log was truncated meanwhile.
-func (lc *logCompactor) noteCleaned(to, ms int64, cuts uint32) {
+func (lc *LogCompactor) noteCleaned(to, ms int64, cuts uint32) {
 	lc.store.st.Lock()
 	defer lc.store.st.Unlock()
 
@@ -132,7 +132,7 @@ func (lc *logCompactor) noteCleaned(to, ms int64, cuts uint32) {
 }
 
 // abandon notes why the cleaner has given up.
-func (lc *logCompactor) abandon(err error) {
+func (lc *LogCompactor) abandon(err error) {
 	lc.store.st.Lock()
 	defer lc.store.st.Unlock()
 	lc.cleaned.err = err
@@ -165,7 +165,7 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 	o := l.opts.Load()
 
 	// An aborted record must not replace a committed one, and a committed one must not be removed as aborted.
-	if d := l.Undecided(c.segs[0].Base, c.to); d != nil {
+	if d := l.txns.Undecided(c.segs[0].Base, c.to); d != nil {
 		return nil, d
 	}
 
@@ -263,8 +263,8 @@ func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []
 	return err
 }
 
-// dirt implements Log.Dirt.
-func (lc *logCompactor) dirt() (d Dirt) {
+// Dirt returns how dirty the log is.
+func (lc *LogCompactor) Dirt() (d Dirt) {
 	lc.store.st.Lock()
 	defer lc.store.st.Unlock()
 	d.From, d.Problem = max(lc.cleaned.to, lc.store.start), lc.cleaned.err
@@ -279,4 +279,16 @@ func (lc *logCompactor) dirt() (d Dirt) {
 		d.Cleaned = time.UnixMilli(lc.cleaned.at)
 	}
 	return d
+}
+
+// Dirt says how dirty a log is.
+type Dirt struct {
+	// Clean and Dirty are the bytes that a cleaner has seen, and that it has not. The active segment counts as dirty.
+	Clean, Dirty int64
+	// From is the first dirty offset.
+	From int64
+	// Cleaned is the time of the last cleaning, or zero.
+	Cleaned time.Time
+	// Problem is why the log cannot be cleaned, or nil.
+	Problem error
 }

@@ -72,7 +72,7 @@ func committed(l *Log, from int64, most int) (got []modelRecord, err error) {
 		if err := l.Read(&s, from, end, most, true, ReadBytes); err != nil {
 			return nil, err
 		}
-		aborted, err := l.Aborted(from, s.NextOffset())
+		aborted, err := l.Txns().Aborted(from, s.NextOffset())
 		if err != nil {
 			return nil, err
 		}
@@ -833,7 +833,7 @@ func TestTheCleanerObeysItsOptionsWhileItRuns(t *testing.T) {
 		o.Threads = 2
 		began := time.Now()
 		c.SetOptions(o)
-		for l.Dirt().Cleaned.IsZero() {
+		for l.Compactor().Dirt().Cleaned.IsZero() {
 			time.Sleep(100 * time.Millisecond)
 		}
 		// It reads everything twice, and writes a single record. The last bytes need no wait.

@@ -392,7 +392,7 @@ func (c *crasher) append() error {
 // resync takes the producers' next sequences from the log.
 func (c *crasher) resync() {
 	c.seq = map[int64]int32{}
-	known, _ := c.l.Producers() // without them, the next append is refused
+	known, _ := c.l.Producers().All() // without them, the next append is refused
 	for _, p := range known {
 		c.seq[p.ID] = p.LastSequence + 1
 	}
@@ -868,7 +868,7 @@ func compare(l *Log, m *model) error {
 	if err := compareState(l, got); err != nil {
 		return err
 	}
-	known, err := l.Producers()
+	known, err := l.Producers().All()
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ func (c *crasher) agedBatch(n int) (o record.BuilderOptions, marker record.Batch
 
 	o = idempotent(id, 0, c.seq[id])
 	o.Transactional = transactional
-	if _, open := c.l.OpenTransaction(id); !transactional || !open || c.rng.IntN(4) == 0 {
+	if _, open := c.l.Producers().OpenTransaction(id); !transactional || !open || c.rng.IntN(4) == 0 {
 		c.seq[id] += int32(n)
 		return o, nil, nil
 	}
@@ -188,13 +188,13 @@ func compareState(l *Log, batches []record.Batch) error {
 			ended, wantAborted = batches[i+k].BaseOffset(), kind == record.ControlAbort
 		}
 
-		list, err := l.Aborted(offset, b.NextOffset())
+		list, err := l.Txns().Aborted(offset, b.NextOffset())
 		aborted := slices.ContainsFunc(list, func(t AbortedTxn) bool { return t.Producer == b.ProducerID() })
 		if err != nil || aborted != wantAborted && b.Count() > 0 {
 			return fmt.Errorf("the batch at offset %d with the marker at %d is aborted: %t, want %t; %v", offset, ended, aborted, wantAborted, err)
 		}
 
-		if _, open := l.OpenTransaction(b.ProducerID()); ended < 0 && !open {
+		if _, open := l.Producers().OpenTransaction(b.ProducerID()); ended < 0 && !open {
 			return fmt.Errorf("the transaction of the batch at offset %d is not open", offset)
 		}
 	}

@@ -34,7 +34,7 @@ type Source func(ctx context.Context, from, to int64) (Excerpt, error)
 type Progress struct {
 	// The cleaner has used at least the records before Least, and none from Most on. They differ in a log that was copied.
 	Least, Most int64
-	// Purged is Log.Purged.
+	// Purged is LogCompactor.Purged.
 	Purged int64
 	// Version changes whenever the cleaner replaces a segment.
 	Version int64
@@ -52,7 +52,7 @@ func (p Progress) mixes(other Progress, from, to int64) bool {
 }
 
 // progress returns the log's Progress.
-func (lc *logCompactor) progress() Progress {
+func (lc *LogCompactor) progress() Progress {
 	lc.store.st.Lock()
 	defer lc.store.st.Unlock()
 
@@ -80,7 +80,7 @@ func (l *Log) Excerpt(from, to int64) (Excerpt, error) {
 
 		if len(e.Batches) > 0 && l.opts.Load().Compact {
 			var err error
-			if e.Aborted, err = l.AbortedSpans(from, e.Next); err != nil {
+			if e.Aborted, err = l.txns.AbortedSpans(from, e.Next); err != nil {
 				return Excerpt{}, err
 			}
 		}

@@ -18,10 +18,10 @@ type Log struct {
 	writer     segmentWriter
 	tail       logTail
 	reader     logReader
-	producers  logProducers
-	txns       logTxns
+	producers  LogProducers
+	txns       LogTxns
 	flusher    logFlusher
-	compactor  logCompactor
+	compactor  LogCompactor
 	journal    logJournal
 	summarizer logSummarizer
 
@@ -49,10 +49,10 @@ func (d *Dir) newLog(id ID) *Log {
 	l.writer = segmentWriter{logBase: base, store: store}
 	l.tail = logTail{store: store}
 	l.reader = logReader{logBase: base, store: store, tail: &l.tail}
-	l.producers = logProducers{logBase: base, store: store, mu: &l.mu}
-	l.txns = logTxns{logBase: base, store: store, txnIndex: txnIndex{firstOpen: -1}}
+	l.producers = LogProducers{logBase: base, store: store, mu: &l.mu}
+	l.txns = LogTxns{logBase: base, store: store, txnIndex: txnIndex{firstOpen: -1}}
 	l.flusher = logFlusher{logBase: base, store: store, appends: &l.mu, fmu: disk.NewTurn()}
-	l.compactor = logCompactor{logBase: base, store: store, txns: &l.txns.txnIndex}
+	l.compactor = LogCompactor{logBase: base, store: store, txns: &l.txns.txnIndex}
 	l.journal = logJournal{
 		logBase:   base,
 		store:     store,
@@ -75,6 +75,15 @@ func (d *Dir) newLog(id ID) *Log {
 	}
 	return l
 }
+
+// Producers returns the part of the log that knows its producers and their open transactions.
+func (l *Log) Producers() *LogProducers { return &l.producers }
+
+// Txns returns the part of the log that tells readers which records are committed.
+func (l *Log) Txns() *LogTxns { return &l.txns }
+
+// Compactor returns the part of the log that knows how far compaction has come, and what holds it back.
+func (l *Log) Compactor() *LogCompactor { return &l.compactor }
 
 // Bounds are the offsets that limit a log at one moment.
 type Bounds struct {

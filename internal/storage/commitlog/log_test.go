@@ -80,7 +80,7 @@ func appendOne(t testing.TB, l *Log, b []byte, client bool) *Entry {
 // oneLog returns a disk in memory with a log directory that has one log.
 func producersOf(t testing.TB, l *Log) []ProducerState {
 	t.Helper()
-	list, err := l.Producers()
+	list, err := l.Producers().All()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +89,7 @@ func producersOf(t testing.TB, l *Log) []ProducerState {
 
 func abortedOf(t testing.TB, l *Log, from, to int64) []AbortedTxn {
 	t.Helper()
-	list, err := l.Aborted(from, to)
+	list, err := l.Txns().Aborted(from, to)
 	if err != nil {
 		t.Fatal(err)
 	}

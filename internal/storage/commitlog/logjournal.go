@@ -18,9 +18,9 @@ type logJournal struct {
 	*logBase
 	store     *segmentStore
 	writer    *segmentWriter
-	producers *logProducers
-	txns      *logTxns
-	compactor *logCompactor
+	producers *LogProducers
+	txns      *LogTxns
+	compactor *LogCompactor
 
 	// journaled is the base that the journal has, or nil if that is unknown. It changes with the journal's lock held.
 	journaled atomic.Pointer[unitBase]

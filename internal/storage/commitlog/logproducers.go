@@ -1,7 +1,9 @@
 package commitlog
 
 import (
+	"cmp"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -9,9 +11,9 @@ import (
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 )
 
-// logProducers keeps the table of a log's producers in step with its batches. If the table's files fail, or the log is
+// LogProducers keeps the table of a log's producers in step with its batches. If the table's files fail, or the log is
 // truncated, it builds the state again from the segments (producerrebuild.go).
-type logProducers struct {
+type LogProducers struct {
 	*logBase
 	store *segmentStore
 
@@ -29,7 +31,7 @@ type logProducers struct {
 }
 
 // loadBatches brings the producers of batches into the heap, so that the append finds them there. mu is held.
-func (lp *logProducers) loadBatches(batches []byte, now int64) error {
+func (lp *LogProducers) loadBatches(batches []byte, now int64) error {
 	for lp.table.IdleFiles() > 0 && len(batches) > 0 {
 		b, rest, err := record.Next(batches)
 		if err != nil {
@@ -44,7 +46,7 @@ func (lp *logProducers) loadBatches(batches []byte, now int64) error {
 }
 
 // loadAll is loadBatches for several entries. A repair replaces the heap's producers, so it starts over after one.
-func (lp *logProducers) loadAll(n int, batches func(i int) []byte, now int64) error {
+func (lp *LogProducers) loadAll(n int, batches func(i int) []byte, now int64) error {
 	for range 2 {
 		repairs := lp.repairs
 		for i := range n {
@@ -62,7 +64,7 @@ func (lp *logProducers) loadAll(n int, batches func(i int) []byte, now int64) er
 var errIdleUnreadable = errors.New("the files of idle producers cannot be read, even after they were written again")
 
 // load brings a producer into the heap if the log knows it. mu is held.
-func (lp *logProducers) load(id, now int64) error {
+func (lp *LogProducers) load(id, now int64) error {
 	if err := lp.table.Load(lp.dir().idleFiles(), id, now); err != nil || !lp.table.Damaged() {
 		return err
 	}
@@ -77,14 +79,14 @@ func (lp *logProducers) load(id, now int64) error {
 }
 
 // changed follows every change that does more than apply batches. mu is held.
-func (lp *logProducers) changed() {
+func (lp *LogProducers) changed() {
 	lp.edited = true
 	lp.store.markStale()
 	lp.count()
 }
 
 // count updates the directory's metrics. mu is held.
-func (lp *logProducers) count() {
+func (lp *LogProducers) count() {
 	heap, files := int64(lp.table.Len()), lp.table.IdleLen()
 	if lp.deleted() {
 		heap, files = 0, 0
@@ -99,7 +101,7 @@ func (lp *logProducers) count() {
 }
 
 // evictIdle moves the log's idle producers out of the heap.
-func (lp *logProducers) evictIdle(now time.Time) {
+func (lp *LogProducers) evictIdle(now time.Time) {
 	// A busy log may be waiting for a slow disk. It must not hold up the others, and has its turn next time.
 	if !lp.mu.TryLock() {
 		return
@@ -112,7 +114,7 @@ func (lp *logProducers) evictIdle(now time.Time) {
 }
 
 // expire forgets the producers whose last append was before a time, and reports whether there were any. mu is held.
-func (lp *logProducers) expire(before int64) bool {
+func (lp *LogProducers) expire(before int64) bool {
 	lp.expiredBefore = before
 	if !lp.table.Expire(lp.dir().idleFiles(), before) {
 		return false
@@ -123,7 +125,7 @@ func (lp *logProducers) expire(before int64) bool {
 }
 
 // all returns every producer that the log knows, sorted by id. It reads the files without a lock.
-func (lp *logProducers) all() ([]producer.Producer, error) {
+func (lp *LogProducers) all() ([]producer.Producer, error) {
 	for range 3 {
 		lp.mu.Lock()
 		var err error
@@ -147,4 +149,24 @@ func (lp *logProducers) all() ([]producer.Producer, error) {
 		lp.mu.Unlock()
 	}
 	return nil, storageError(errIdleUnreadable)
+}
+
+// All returns the state of all known producers, sorted by id. It reads those that are idle from the disk.
+func (lp *LogProducers) All() ([]ProducerState, error) {
+	all, err := lp.all()
+	states := make([]ProducerState, len(all))
+	for i := range all {
+		states[i] = all[i].State()
+	}
+	return states, err
+}
+
+// WithOpenTransaction is All for those with an open transaction. They are never idle, so it reads nothing from the disk.
+func (lp *LogProducers) WithOpenTransaction() []ProducerState {
+	lp.mu.Lock()
+	states := lp.table.OpenStates()
+	lp.mu.Unlock()
+
+	slices.SortFunc(states, func(a, b ProducerState) int { return cmp.Compare(a.ID, b.ID) })
+	return states
 }

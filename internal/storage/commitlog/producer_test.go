@@ -256,7 +256,7 @@ func TestAMarkerForAnIdleTransactionSparesABusyOne(t *testing.T) {
 		return e.Err
 	}
 	write(0)
-	found := l.OpenTransactions()
+	found := l.Producers().OpenTransactions()
 	if len(found) != 1 || found[0].Producer != 1 || found[0].First != 0 {
 		t.Fatalf("%+v", found)
 	}
@@ -264,9 +264,9 @@ func TestAMarkerForAnIdleTransactionSparesABusyOne(t *testing.T) {
 	if err := abort(found[0].Idle); !errors.Is(err, code.ConcurrentTransactions) {
 		t.Errorf("the marker met %v", err)
 	}
-	found = l.OpenTransactions()
-	if err := abort(found[0].Idle); err != nil || len(l.OpenTransactions()) != 0 {
-		t.Errorf("%v, and %+v is open", err, l.OpenTransactions())
+	found = l.Producers().OpenTransactions()
+	if err := abort(found[0].Idle); err != nil || len(l.Producers().OpenTransactions()) != 0 {
+		t.Errorf("%v, and %+v is open", err, l.Producers().OpenTransactions())
 	}
 	write(2)
 	if err := abort(found[0].Idle); !errors.Is(err, code.ConcurrentTransactions) {

@@ -21,7 +21,7 @@ type origin struct {
 }
 
 // origins yields the log's snapshots at or before offset to, latest first. mu is held.
-func (lp *logProducers) origins(to int64) iter.Seq2[origin, error] {
+func (lp *LogProducers) origins(to int64) iter.Seq2[origin, error] {
 	if noted, ok := lp.journalOrigin(to); ok {
 		return lp.store.origins(lp.store.segs, to, &noted)
 	}
@@ -57,7 +57,7 @@ func (ss *segmentStore) origins(segs segmentList, to int64, noted *origin) iter.
 
 // journalOrigin returns the snapshot in the journal, if the log still has its place and that is not after offset to. A follower
 // mostly truncates right after a start, so this spares it the rest of a large segment.
-func (lp *logProducers) journalOrigin(to int64) (origin, bool) {
+func (lp *LogProducers) journalOrigin(to int64) (origin, bool) {
 	u, err := lp.d.journal.Unit(lp.name())
 	if err != nil || u == nil || u.Point > to || len(u.Segments) == 0 {
 		return origin{}, false
@@ -76,7 +76,7 @@ func (lp *logProducers) journalOrigin(to int64) (origin, bool) {
 
 // prepareTruncate returns a function that takes the producers' state back to offset to. Nothing changes before it is called,
 // so a truncation that fails leaves the state as it was. mu is held.
-func (lp *logProducers) prepareTruncate(to int64) (commit func(), err error) {
+func (lp *LogProducers) prepareTruncate(to int64) (commit func(), err error) {
 	if !lp.table.Damaged() && !lp.table.IdleReaches(to) {
 		// Only the producers that the cut leaves inexact are replayed. So the others stay as they are, or expired.
 		earlier, err := lp.replaySome(to, lp.table.InexactAt(to))
@@ -95,13 +95,13 @@ func (lp *logProducers) prepareTruncate(to int64) (commit func(), err error) {
 }
 
 // prepareRebuild is prepareTruncate for all producers, including those that have expired since offset to. mu is held.
-func (lp *logProducers) prepareRebuild(to int64) (commit func(), err error) {
+func (lp *LogProducers) prepareRebuild(to int64) (commit func(), err error) {
 	rebuilt, err := lp.rebuild(to)
 	return func() { lp.replace(rebuilt) }, err
 }
 
 // replaySome returns a state whose heap has only the producers with these ids, as they were at offset to. mu is held.
-func (lp *logProducers) replaySome(to int64, ids map[int64]bool) (*producer.Table, error) {
+func (lp *LogProducers) replaySome(to int64, ids map[int64]bool) (*producer.Table, error) {
 	s := new(producer.Table)
 	if len(ids) == 0 {
 		return s, nil
@@ -133,7 +133,7 @@ func (lp *logProducers) replaySome(to int64, ids map[int64]bool) (*producer.Tabl
 }
 
 // rebuild returns the whole state at offset to, from the latest snapshot whose files are intact. mu is held.
-func (lp *logProducers) rebuild(to int64) (*producer.Table, error) {
+func (lp *LogProducers) rebuild(to int64) (*producer.Table, error) {
 	s, from, err := lp.restore(lp.origins(to))
 	if err != nil {
 		return nil, err
@@ -147,7 +147,7 @@ func (lp *logProducers) rebuild(to int64) (*producer.Table, error) {
 }
 
 // restore returns the first of some origins whose files are intact, and the state there. mu is held.
-func (lp *logProducers) restore(origins iter.Seq2[origin, error]) (*producer.Table, origin, error) {
+func (lp *LogProducers) restore(origins iter.Seq2[origin, error]) (*producer.Table, origin, error) {
 	good := map[int64]int64{} // of damaged files: the size up to which references may be right
 	for from, err := range origins {
 		if err != nil {
@@ -165,7 +165,7 @@ func (lp *logProducers) restore(origins iter.Seq2[origin, error]) (*producer.Tab
 
 // repair builds the producers' state again after a file could not be read. A power failure can cause that, because
 // the files are not synced. mu is held.
-func (lp *logProducers) repair() error {
+func (lp *LogProducers) repair() error {
 	if err := lp.Failed(); err != nil {
 		return err
 	}
@@ -191,7 +191,7 @@ func (lp *logProducers) repair() error {
 }
 
 // replace takes over another state, and deletes the files that it does not need. mu is held.
-func (lp *logProducers) replace(with *producer.Table) {
+func (lp *LogProducers) replace(with *producer.Table) {
 	old := lp.table.IdleRefs()
 	lp.table = *with
 	lp.expire(lp.expiredBefore)
@@ -202,7 +202,7 @@ func (lp *logProducers) replace(with *producer.Table) {
 type visitor func(b record.Batch, appended int64) error
 
 // replayFrom calls visit for the batches from an origin up to offset to, and skips damage. mu is held.
-func (lp *logProducers) replayFrom(from origin, to int64, visit visitor) error {
+func (lp *LogProducers) replayFrom(from origin, to int64, visit visitor) error {
 	return lp.store.replay(lp.store.segs[from.segment:], from, to, iosched.Foreground, visit, func(*Damage) error {
 		lp.store.st.Lock()
 		defer lp.store.st.Unlock()
@@ -291,7 +291,7 @@ func (ss *segmentStore) replaySegment(
 }
 
 // expiryTime returns the time before which a producer's last append has to be for it to have expired now.
-func (lp *logProducers) expiryTime() int64 {
+func (lp *LogProducers) expiryTime() int64 {
 	before := lp.expiredBefore
 	if ms := lp.opts.Load().ProducerExpirationMs; ms > 0 {
 		before = max(before, lp.Now().UnixMilli()-ms)
@@ -300,7 +300,7 @@ func (lp *logProducers) expiryTime() int64 {
 }
 
 // stableAt returns the last stable offset that the log had when it ended at offset to. mu is held.
-func (lp *logProducers) stableAt(to int64) (int64, error) {
+func (lp *LogProducers) stableAt(to int64) (int64, error) {
 	for from, err := range lp.origins(to) {
 		if err != nil {
 			return 0, lp.readError(err)

@@ -35,49 +35,31 @@ type pin struct {
 	stale   bool  // something was purged that the copy needs
 }
 
-// Purged returns an offset from which on the log lacks no tombstone and no transaction marker. All records before it
-// are committed.
-func (l *Log) Purged() int64 { return l.compactor.purged() }
-
 // AnyGap is the CompactedTo of a log in which every gap may be a purge.
 const AnyGap int64 = math.MaxInt64
 
 // CompactedTo returns an offset from which on no cleaner of this cluster has left a gap. It is AnyGap except in a mirror, which
 // gets gaps from its source: no replica has had those records, so none lacks their tombstones. Call it after the read for a copy.
-func (l *Log) CompactedTo() int64 {
-	if l.Mirror() == "" {
+func (lc *LogCompactor) CompactedTo() int64 {
+	if lc.opts.Load().Mirror == "" {
 		return AnyGap
 	}
 
-	l.store.st.Lock()
-	defer l.store.st.Unlock()
-	return max(l.compactor.cleaned.to, l.compactor.cleaned.purges.end)
+	lc.store.st.Lock()
+	defer lc.store.st.Unlock()
+	return max(lc.cleaned.to, lc.cleaned.purges.end)
 }
 
-// PinEmpty is Pin for a copy that has no records yet, and so cannot have missed anything.
-func (l *Log) PinEmpty(c Copy, offset int64, ttl time.Duration) {
-	l.compactor.pinEmpty(c, offset, ttl)
-}
-
-// Pin keeps the tombstones and markers from offset on for a copy that ends there, until the next call or for ttl. It
-// reports false if the copy may have missed some, and has to start over. Call it before a read for the copy, and again
-// afterwards, because a cleaning that was already running ignores a new pin.
-func (l *Log) Pin(c Copy, offset int64, ttl time.Duration) bool {
-	return l.compactor.pin(c, offset, ttl)
-}
-
-// Unpin forgets the copy with that id.
-func (l *Log) Unpin(id int32) { l.compactor.unpin(id) }
-
-// purged implements Log.Purged.
-func (lc *logCompactor) purged() int64 {
+// Purged returns an offset from which on the log lacks no tombstone and no transaction marker. All records before it
+// are committed.
+func (lc *LogCompactor) Purged() int64 {
 	lc.store.st.Lock()
 	defer lc.store.st.Unlock()
 	return lc.cleaned.purges.end
 }
 
-// pinEmpty implements Log.PinEmpty.
-func (lc *logCompactor) pinEmpty(c Copy, offset int64, ttl time.Duration) {
+// PinEmpty is Pin for a copy that has no records yet, and so cannot have missed anything.
+func (lc *LogCompactor) PinEmpty(c Copy, offset int64, ttl time.Duration) {
 	lc.store.st.Lock()
 	defer lc.store.st.Unlock()
 	if lc.purgeable() {
@@ -85,8 +67,10 @@ func (lc *logCompactor) pinEmpty(c Copy, offset int64, ttl time.Duration) {
 	}
 }
 
-// pin implements Log.Pin.
-func (lc *logCompactor) pin(c Copy, offset int64, ttl time.Duration) bool {
+// Pin keeps the tombstones and markers from offset on for a copy that ends there, until the next call or for ttl. It
+// reports false if the copy may have missed some, and has to start over. Call it before a read for the copy, and again
+// afterwards, because a cleaning that was already running ignores a new pin.
+func (lc *LogCompactor) Pin(c Copy, offset int64, ttl time.Duration) bool {
 	lc.store.st.Lock()
 	defer lc.store.st.Unlock()
 	if !lc.purgeable() {
@@ -101,20 +85,20 @@ func (lc *logCompactor) pin(c Copy, offset int64, ttl time.Duration) bool {
 	return ok
 }
 
-// unpin implements Log.Unpin.
-func (lc *logCompactor) unpin(id int32) {
+// Unpin forgets the copy with that id.
+func (lc *LogCompactor) Unpin(id int32) {
 	lc.store.st.Lock()
 	defer lc.store.st.Unlock()
 	lc.cleaned.purges.pins = slices.DeleteFunc(lc.cleaned.purges.pins, func(p pin) bool { return p.ID == id })
 }
 
 // purgeable reports whether the log is compacted, or once was. st is held.
-func (lc *logCompactor) purgeable() bool {
+func (lc *LogCompactor) purgeable() bool {
 	return lc.cleaned.purges.end > lc.store.start || lc.opts.Load().Compact
 }
 
 // pinned returns the offset from which on active copies need the tombstones and markers.
-func (lc *logCompactor) pinned() int64 {
+func (lc *LogCompactor) pinned() int64 {
 	now := lc.d.clock(time.Now())
 	lc.store.st.Lock()
 	defer lc.store.st.Unlock()

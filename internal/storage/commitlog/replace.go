@@ -208,7 +208,7 @@ func (l *Log) AdvanceStart(offset int64) error {
 		return l.startAt(offset, nil)
 	}
 	first := segs[len(old)].Base
-	return l.producers.withSeed(first, l.SeedAt(first), func() error { return l.startAt(offset, old) })
+	return l.producers.withSeed(first, l.producers.SeedAt(first), func() error { return l.startAt(offset, old) })
 }
 
 // startAt implements AdvanceStart. old are the segments before offset. change is held.

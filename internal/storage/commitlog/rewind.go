@@ -55,14 +55,6 @@ func (l *Log) Prefix(to int64) (Prefix, error) {
 	return p, err
 }
 
-// Hold stops compaction and uploads until the next truncation. Without it, they could spoil the prefix after Prefix has
-// described it.
-func (l *Log) Hold() {
-	l.store.st.Lock()
-	defer l.store.st.Unlock()
-	l.compactor.floor.held = true
-}
-
 // Rewind is Truncate for an offset that may be far below the high watermark. The transactions that were open there are open
 // again, even if their producers have expired since.
 func (l *Log) Rewind(to int64) error { return l.truncateWith(to, l.producers.prepareRebuild) }

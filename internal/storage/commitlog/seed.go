@@ -29,10 +29,10 @@ const (
 var errSeed = errors.New("the producers' state is damaged, or a newer release wrote it")
 
 // SeedAt returns the seed for a log that begins at offset, or nil if no producer has a remembered batch before it.
-func (l *Log) SeedAt(offset int64) Seed {
-	all, err := l.producers.all()
+func (lp *LogProducers) SeedAt(offset int64) Seed {
+	all, err := lp.all()
 	if err != nil {
-		l.dir().warnOfLostSeed(offset, err)
+		lp.dir().warnOfLostSeed(offset, err)
 	}
 
 	list := producer.StatesBefore(all, offset)
@@ -66,7 +66,7 @@ func seedName(offset int64) string { return fmt.Sprintf("%020d%s", offset, seedE
 
 // withSeed runs remove, which deletes the segments before offset, and leaves the log with a seed for that offset. The seed is
 // stored first, so that a crash finds one or the other. change is held.
-func (lp *logProducers) withSeed(offset int64, seed Seed, remove func() error) error {
+func (lp *LogProducers) withSeed(offset int64, seed Seed, remove func() error) error {
 	err := lp.storeSeed(offset, seed)
 	full := errors.Is(err, disk.ErrFull)
 	if err != nil && !full {
@@ -92,7 +92,7 @@ func (lp *logProducers) withSeed(offset int64, seed Seed, remove func() error) e
 }
 
 // storeSeed makes a seed durable, if there is one.
-func (lp *logProducers) storeSeed(offset int64, seed Seed) error {
+func (lp *LogProducers) storeSeed(offset int64, seed Seed) error {
 	if len(seed) == 0 {
 		return nil
 	}
@@ -104,7 +104,7 @@ func (lp *logProducers) storeSeed(offset int64, seed Seed) error {
 }
 
 // dropSeeds removes all seeds except the given one, which may be empty. One that stays does no harm, so errors are ignored.
-func (lp *logProducers) dropSeeds(offset int64, seed Seed) {
+func (lp *LogProducers) dropSeeds(offset int64, seed Seed) {
 	list, _ := lp.d.fs.List(lp.path(""))
 	for _, e := range list {
 		if strings.HasSuffix(e.Name(), seedExtension) && (len(seed) == 0 || e.Name() != seedName(offset)) {

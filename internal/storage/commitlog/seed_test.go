@@ -43,7 +43,7 @@ func retryDeletedBatch(t *testing.T, o Options) {
 		"recovery":   func(t *testing.T, f *disk.Mem, _ *Log) (*Log, error) { return reopen(t, f), nil },
 		"truncation": func(_ *testing.T, _ *disk.Mem, l *Log) (*Log, error) { return l, l.Truncate(14) },
 		"reset and recovery": func(t *testing.T, f *disk.Mem, l *Log) (*Log, error) {
-			err := l.ResetWith(15, l.SeedAt(15))
+			err := l.ResetWith(15, l.Producers().SeedAt(15))
 			return reopen(t, f), err
 		},
 	} {

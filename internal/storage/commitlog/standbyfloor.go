@@ -87,33 +87,33 @@ func (f *floor) limit(standby bool) int64 {
 }
 
 // Floor returns the offset below which no failover truncates the log of a standby, as far as this log knows.
-func (l *Log) Floor() int64 {
-	l.store.st.Lock()
-	defer l.store.st.Unlock()
-	return l.compactor.floor.offset
+func (lc *LogCompactor) Floor() int64 {
+	lc.store.st.Lock()
+	defer lc.store.st.Unlock()
+	return lc.floor.offset
 }
 
 // RaiseFloor moves the floor up, and reports whether it has moved.
-func (l *Log) RaiseFloor(offset int64) (moved bool) {
-	l.store.st.Lock()
-	defer l.store.st.Unlock()
+func (lc *LogCompactor) RaiseFloor(offset int64) (moved bool) {
+	lc.store.st.Lock()
+	defer lc.store.st.Unlock()
 
-	if moved = offset > l.compactor.floor.offset; moved {
-		l.compactor.floor.raise(offset)
+	if moved = offset > lc.floor.offset; moved {
+		lc.floor.raise(offset)
 	}
 	return moved
 }
 
 // Final returns the offset below which records are stable, and no failover can remove them or change their outcome. Except
 // in a standby, that is the last stable offset.
-func (l *Log) Final() int64 {
-	l.store.st.Lock()
-	defer l.store.st.Unlock()
-	return l.compactor.final()
+func (lc *LogCompactor) Final() int64 {
+	lc.store.st.Lock()
+	defer lc.store.st.Unlock()
+	return lc.final()
 }
 
-// final implements Log.Final. st is held.
-func (lc *logCompactor) final() int64 {
+// final implements Final. st is held.
+func (lc *LogCompactor) final() int64 {
 	final := min(lc.store.hw, lc.floorLimit())
 	if first := lc.txns.firstUnstable(); first >= 0 {
 		final = min(final, first)
@@ -122,10 +122,10 @@ func (lc *logCompactor) final() int64 {
 }
 
 // floorLimit returns the limit that the floor sets. st is held.
-func (lc *logCompactor) floorLimit() int64 { return lc.floor.limit(lc.opts.Load().Standby) }
+func (lc *LogCompactor) floorLimit() int64 { return lc.floor.limit(lc.opts.Load().Standby) }
 
 // setOptions stores new options. The floor begins anew when a log becomes a standby, or stops being one.
-func (lc *logCompactor) setOptions(o *Options) {
+func (lc *LogCompactor) setOptions(o *Options) {
 	lc.store.st.Lock()
 	defer lc.store.st.Unlock()
 
@@ -135,7 +135,7 @@ func (lc *logCompactor) setOptions(o *Options) {
 }
 
 // setFirstOptions is setOptions for a log that was recovered before its options were known. It may have been a standby all along.
-func (lc *logCompactor) setFirstOptions(o *Options) {
+func (lc *LogCompactor) setFirstOptions(o *Options) {
 	lc.setOptions(o)
 
 	lc.store.st.Lock()
@@ -149,9 +149,17 @@ func (lc *logCompactor) setFirstOptions(o *Options) {
 // A copy of a compacted log has no reach of its own, and only its purges tell. But recovery takes every gap that the journal does
 // not know for a purge, and a standby also has its source's gaps, which may be after the cut. One crash would then rule out the
 // failover. So the purges of a standby do not count. Those that are real are below a floor, where nothing is truncated.
-func (lc *logCompactor) compactedBefore() int64 {
+func (lc *LogCompactor) compactedBefore() int64 {
 	if lc.opts.Load().Standby {
 		return max(lc.cleaned.to, lc.floor.purged)
 	}
 	return max(lc.cleaned.to, lc.cleaned.purges.end)
+}
+
+// Hold stops compaction and uploads until the next truncation. Without it, they could spoil the prefix after Prefix has
+// described it.
+func (lc *LogCompactor) Hold() {
+	lc.store.st.Lock()
+	defer lc.store.st.Unlock()
+	lc.floor.held = true
 }

@@ -21,9 +21,9 @@ type logSummarizer struct {
 	*logBase
 	store     *segmentStore
 	writer    *segmentWriter
-	producers *logProducers
-	txns      *logTxns
-	compactor *logCompactor
+	producers *LogProducers
+	txns      *LogTxns
+	compactor *LogCompactor
 	journal   *logJournal
 
 	change *sync.Mutex // the log's; guards surveyed

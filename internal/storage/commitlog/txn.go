@@ -1,9 +1,7 @@
 package commitlog
 
 import (
-	"cmp"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
@@ -20,29 +18,29 @@ type OpenTransaction = producer.OpenTransaction
 
 // Transaction reports whether a producer has an open transaction in that epoch. If it has none, the coordinator has to
 // confirm that the next one has this partition. g goes into Entry.Guard then.
-func (l *Log) Transaction(producer int64, epoch int16) (open bool, g Guard) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (lp *LogProducers) Transaction(producer int64, epoch int16) (open bool, g Guard) {
+	lp.mu.Lock()
+	defer lp.mu.Unlock()
 
 	// If this fails, the producer counts as unknown. The append then reports the error, or finds that the guard does not hold.
-	if l.producers.table.IdleFiles() > 0 {
-		_ = l.producers.load(producer, l.Now().UnixMilli())
+	if lp.table.IdleFiles() > 0 {
+		_ = lp.load(producer, lp.Now().UnixMilli())
 	}
-	return l.producers.table.Transaction(producer, epoch)
+	return lp.table.Transaction(producer, epoch)
 }
 
 // OpenTransactions returns the transactions that have not ended, oldest first.
-func (l *Log) OpenTransactions() (list []OpenTransaction) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.producers.table.OpenTransactions()
+func (lp *LogProducers) OpenTransactions() (list []OpenTransaction) {
+	lp.mu.Lock()
+	defer lp.mu.Unlock()
+	return lp.table.OpenTransactions()
 }
 
 // OpenTransaction returns a producer's transaction that has not ended, if it has one.
-func (l *Log) OpenTransaction(producer int64) (OpenTransaction, bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.producers.table.OpenTransaction(producer)
+func (lp *LogProducers) OpenTransaction(producer int64) (OpenTransaction, bool) {
+	lp.mu.Lock()
+	defer lp.mu.Unlock()
+	return lp.table.OpenTransaction(producer)
 }
 
 // ExpireProducers forgets producers that were silent for longer than
@@ -70,24 +68,4 @@ func (l *Log) forgetProducers(before int64) {
 	} else {
 		l.journal.noteRecent(math.MaxInt64)
 	}
-}
-
-// Producers returns the state of all known producers, sorted by id. It reads those that are idle from the disk.
-func (l *Log) Producers() ([]ProducerState, error) {
-	all, err := l.producers.all()
-	states := make([]ProducerState, len(all))
-	for i := range all {
-		states[i] = all[i].State()
-	}
-	return states, err
-}
-
-// OpenProducers is Producers for those with an open transaction. They are never idle, so it reads nothing from the disk.
-func (l *Log) OpenProducers() []ProducerState {
-	l.mu.Lock()
-	states := l.producers.table.OpenStates()
-	l.mu.Unlock()
-
-	slices.SortFunc(states, func(a, b ProducerState) int { return cmp.Compare(a.ID, b.ID) })
-	return states
 }

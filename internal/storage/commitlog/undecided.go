@@ -17,13 +17,17 @@ const undecidedFile = "undecided"
 
 // Undecided returns an error for the first undecided records from offset from up to offset to, or nil. Its From is where they
 // begin, which may be before from, and its To is the end of the damage that follows them.
-func (l *Log) Undecided(from, to int64) *Damage {
-	if l.store.held.Load() == nil { // recovery has found no damage
+func (lt *LogTxns) Undecided(from, to int64) *Damage {
+	if lt.store.held.Load() == nil { // recovery has found no damage
 		return nil
 	}
 
+	lt.store.st.Lock()
+	damage := lt.store.damage
+	lt.store.st.Unlock()
+
 	var first *Damage
-	for _, d := range l.Damage() {
+	for _, d := range damage {
 		begins := d.From - d.undecided
 		if d.undecided == 0 || begins >= to || from >= d.From || first != nil && first.From <= begins {
 			continue

@@ -28,16 +28,16 @@ func TestATransactionThatWasOpenAtDamageIsUndecided(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			if u := l.Undecided(0, 8); u == nil || u.From != 2 || u.To != 5 || len(l.Damage()) != 1 {
+			if u := l.Txns().Undecided(0, 8); u == nil || u.From != 2 || u.To != 5 || len(l.Damage()) != 1 {
 				t.Fatalf("%s: undecided: %v; damage: %v", start, u, l.Damage())
 			}
-			if l.Undecided(3, 4) == nil || l.Undecided(0, 2) != nil || l.Undecided(5, 8) != nil {
+			if l.Txns().Undecided(3, 4) == nil || l.Txns().Undecided(0, 2) != nil || l.Txns().Undecided(5, 8) != nil {
 				t.Fatalf("%s: other records than those from 2 to 3 are undecided", start)
 			}
 
 			if start == "after a clean stop" { // as a follower does that copies the marker again
-				if err := l.Truncate(4); err != nil || l.Undecided(0, 4) != nil {
-					t.Fatalf("after a truncation: %v, %v", err, l.Undecided(0, 4))
+				if err := l.Truncate(4); err != nil || l.Txns().Undecided(0, 4) != nil {
+					t.Fatalf("after a truncation: %v, %v", err, l.Txns().Undecided(0, 4))
 				}
 			}
 			if err := run(t, d)(); err != nil {

@@ -13,7 +13,7 @@ import (
 // View is the committed part of a log as it was at one moment. It stays readable whatever retention, DeleteRecords and
 // compaction do later, because it keeps the files open that they replace. They do not wait for it.
 type View struct {
-	// Start is the log's start, End its high watermark, and Purged what Log.Purged returned.
+	// Start is the log's start, End its high watermark, and Purged what LogCompactor.Purged returned.
 	Start, End, Purged int64
 
 	store *segmentStore
