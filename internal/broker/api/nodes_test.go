@@ -44,11 +44,11 @@ func TestPrivateRequestsAreServedWhereNodesCallAndNeverAdvertised(t *testing.T) 
 		if b.Lookup(test.served, keyRaft) != nil {
 			t.Error("Raft is served without a quorum")
 		}
-		if b.Lookup("CLIENTS", keyMeet) != nil {
-			t.Error("clients can use Meet")
+		if b.Lookup("CLIENTS", keyMeet) != nil || b.Lookup("CLIENTS", keyRead) != nil {
+			t.Error("clients can use Meet or ReadReplica")
 		}
 		for key := int16(keyFind + 1); key <= keyMeet+int16(len(wire.PrivateAPIs())); key++ {
-			if b.Lookup(test.served, key) != nil {
+			if key != keyRead && b.Lookup(test.served, key) != nil {
 				t.Errorf("the private key %d is served, which travels in envelopes or has no API", key)
 			}
 		}

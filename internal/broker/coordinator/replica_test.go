@@ -110,7 +110,7 @@ func TestAcknowledgedOffsetsSurviveAPowerFailure(t *testing.T) {
 	}
 }
 
-func TestDamageOnDiskCostsOneCommit(t *testing.T) {
+func TestDamageOnDiskCostsOneCommitOnceTheLossIsAccepted(t *testing.T) {
 	d := disk.NewMem(1)
 	var killed *disk.Mem
 	var file string
@@ -139,6 +139,19 @@ func TestDamageOnDiskCostsOneCommit(t *testing.T) {
 		if len(p.Log().Damage()) != 1 {
 			t.Fatal(p.Log().Damage())
 		}
+
+		log := &onReplica{p: p}
+		if err := log.Read(5, 1000, nil); !errors.Is(err, errDamaged) {
+			t.Fatalf("before the loss is accepted, a load gets %v", err)
+		}
+		if _, err := c.g.Call(t.Context(), "g", fetch("g", "t", 0)); code.Of(err) != code.CoordinatorLoadInProgress {
+			t.Fatalf("before the loss is accepted, a client gets %v", err)
+		}
+
+		accepting := p.Log().Options()
+		accepting.UncleanLeaderElection = true
+		p.Log().SetOptions(accepting)
+
 		for i := range int64(10) {
 			want := i
 			if i == 5 {

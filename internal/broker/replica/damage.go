@@ -64,15 +64,20 @@ func (p *Partition) searchable(before int64) error {
 	return nil
 }
 
-// needsCheck reports whether a move is waiting for this replica to be checked. One that adds a replica is not, because that has
-// just read every batch.
+// needsCheck reports whether a move may be waiting for this replica to be checked. A move that adds a replica ends without that,
+// because the new one has just read every batch, unless it was damaged when it got in sync.
 func (p *Partition) needsCheck(image *metadata.Image) bool {
 	if image == nil {
 		return false
 	}
 
 	m, ok := p.in(image)
-	return ok && len(m.Removing) > 0 && len(m.Adding) == 0 && !slices.Contains(m.Removing, p.self) && image.RepairsReplicas()
+	if !ok || len(m.Removing) == 0 || slices.Contains(m.Removing, p.self) || !image.RepairsReplicas() {
+		return false
+	}
+
+	copying := slices.ContainsFunc(m.Adding, func(id int32) bool { return !slices.Contains(m.ISR, id) })
+	return len(m.Adding) == 0 || !copying && (!m.Handover || p.checked.Load())
 }
 
 // condition returns what the controller has to know about the replica's files, if anything.

@@ -41,7 +41,7 @@ type ReadResult struct {
 	CompactedTo int64
 	// Floor is for the follower of a standby, and otherwise 0; see commitlog.LogCompactor.Floor.
 	Floor int64
-	// Seed comes with code.OffsetMovedToTieredStorage.
+	// Seed comes with the errors that tell a follower to start anew.
 	Seed commitlog.Seed
 	// Diverging reports that the reader's log is not a prefix of this one. It must
 	// truncate to DivergingEnd, where DivergingEpoch ends here.

@@ -106,10 +106,6 @@ func (c *Compaction) add(p kadm.PartitionDetail, broker int32, of dirt) {
 	}
 	if of.Problem != "" {
 		text := fmt.Sprintf("partition %d cannot be compacted on broker %d: %s", p.Partition, broker, of.Problem)
-		if others := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return id == broker }); len(others) > 0 {
-			// A replica that comes back copies everything from the others.
-			text += fmt.Sprintf("\nto copy it from another replica: klamm partition move %s:%d --to %s --wait, and then --to %s", p.Topic, p.Partition, humanize.IDs(others), humanize.IDs(append(others, broker)))
-		}
 		c.Problems = append(c.Problems, text)
 	}
 }

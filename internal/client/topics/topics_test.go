@@ -57,20 +57,16 @@ func TestRatesAreOfWhatWasWrittenAndNotGuessed(t *testing.T) {
 	}
 }
 
-func TestAProblemOfAReplicaComesWithTheWayToReplaceIt(t *testing.T) {
+func TestAProblemOfAFollowerIsShownWithTheLeadersFigures(t *testing.T) {
 	p := kadm.PartitionDetail{Topic: "state", Partition: 0, Leader: 1, Replicas: []int32{2, 1, 3}}
 	c := &Compaction{}
 	c.add(p, 1, dirt{Dirty: 10, Compacted: 1000})
 	c.add(p, 2, dirt{Dirty: 500, Compacted: 2000, Problem: "byte 7 is damaged"})
-	want := "partition 0 cannot be compacted on broker 2: byte 7 is damaged\nto copy it from another replica: klamm partition move state:0 --to 1,3 --wait, and then --to 1,3,2"
+	want := "partition 0 cannot be compacted on broker 2: byte 7 is damaged"
 	if c.Dirty != 10 || len(c.Problems) != 1 || c.Problems[0] != want {
 		t.Errorf("%+v", c)
 	}
-	p.Replicas = []int32{2}
-	c = &Compaction{}
-	if c.add(p, 2, dirt{Problem: "gone"}); strings.Contains(c.Problems[0], "move") {
-		t.Errorf("%+v", c)
-	}
+
 }
 
 func TestPartitionsAreNamedInSeveralWays(t *testing.T) {

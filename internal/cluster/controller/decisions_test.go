@@ -227,6 +227,8 @@ func TestDecisions(t *testing.T) {
 						line(out, fmt.Sprintf("%s-%d", topic.Name, p.PartitionIndex), p.ErrorCode, p.ErrorMessage)
 					}
 				}
+			case "checked": // checked 1 topic: the broker's replica of partition 0 is intact
+				c.tellConditions(number(d.CmdArgs[0].Key), wire.ReplicaCondition{Topic: c.img.Topic(d.CmdArgs[1].Key).ID})
 			case "assign": // assign 1 dir topic 0,1
 				id := number(d.CmdArgs[0].Key)
 				req := &wire.AssignReplicasToDirsRequest{BrokerId: id, BrokerEpoch: c.img.Broker(id).Epoch}

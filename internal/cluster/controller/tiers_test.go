@@ -190,6 +190,7 @@ func TestNeitherAMoveNorAnElectionDisturbsTheEndOfTiering(t *testing.T) {
 
 		next := newChange(c.img, c.env, c.id.Topic, 0, c.img.Topic("pay.events").Partitions[0], 1)
 		next.Removing = []int32{2}
+		c.env.Sessions.conditions.replace(c.img.Broker(1), []wire.ReplicaCondition{{Topic: c.id.Topic}})
 		return next
 	}
 

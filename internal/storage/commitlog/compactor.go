@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -267,6 +268,12 @@ func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []
 func (lc *LogCompactor) Dirt() (d Dirt) {
 	lc.store.st.Lock()
 	defer lc.store.st.Unlock()
+
+	// Damage holds the cleaner up only until it is repaired, or no longer in the log.
+	if _, damaged := errors.AsType[*Damage](lc.cleaned.err); damaged && len(lc.store.damage) == 0 {
+		lc.cleaned.err = nil
+	}
+
 	d.From, d.Problem = max(lc.cleaned.to, lc.store.start), lc.cleaned.err
 	for i, s := range lc.store.segs {
 		if lc.store.segs.endOf(i, lc.store.end) <= d.From {
