@@ -31,6 +31,7 @@
 //   - records: searches, reads, writes and formats records
 //   - reports: publishes and reads what services say about their jobs
 //   - restore: restores topics and clusters from the store
+//   - scrubs: has brokers check their segments for damage
 //   - settings: reads and changes the settings of topics, brokers and loggers
 //   - queues: sets up job queues, counts their jobs, and works on them
 //   - shares: describes share groups

@@ -147,7 +147,7 @@ func (c *Cleaner) cleanOne(ctx context.Context, o CleanerOptions) bool {
 	default:
 		state = abandoned
 		l.compactor.abandon(err)
-		l.logger().Error("the log cannot be cleaned; it keeps growing until the cause is removed and the broker restarted",
+		l.logger().Error("the log cannot be cleaned; it keeps growing until its damage is repaired, or else until a restart",
 			"event", "log_uncleanable", "err", err)
 	}
 	c.mu.Lock()

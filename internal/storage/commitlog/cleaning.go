@@ -2,10 +2,8 @@ package commitlog
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"math"
 	"runtime"
 	"slices"
@@ -152,7 +150,9 @@ func (c *cleaning) rewrite(i, n int) error {
 	if spare, err := c.dir.d.space.Spare(); err == nil && spare < size {
 		return errNoSpace
 	}
-	out := copyOf{c: c, with: c.store.replacement(old, until)}
+
+	out := cleanedCopy{segmentCopy: newSegmentCopy(c.dir, c.o, c.store.replacement(old, until), c.step), c: c}
+	out.pace = c.wrote
 	defer out.discard()
 	if len(old) == 1 {
 		out.original = old[0]
@@ -164,7 +164,7 @@ func (c *cleaning) rewrite(i, n int) error {
 		err := c.each(s, s.Base, c.next(i+k), func(b record.Batch, end bool) (bool, error) {
 			left, err := c.filter.Apply(b, last && end && k+1 == len(old))
 			if err == nil {
-				err = out.add(b, left)
+				err = out.addLeft(b, left)
 			}
 			return true, err
 		})
@@ -175,79 +175,66 @@ func (c *cleaning) rewrite(i, n int) error {
 	if out.original != nil { // all of it stays
 		return nil
 	}
-	if err := out.finish(); err != nil {
+	if err := out.finishAt(until); err != nil {
 		return err
 	}
+
 	gone, purged := c.filter.Purged()
-	err := c.commit(old, out.with, c.cuts, gone, purged, max(c.filter.Indexed(), until))
-	if err != nil {
-		_ = c.dir.d.fs.Remove(out.name())
-	}
-	return err
-}
-
-// copyOf is a segment that is being written in the place of others.
-type copyOf struct {
-	c    *cleaning
-	with *segment
-	// original is the segment that is copied, for as long as all of it stays and nothing is written.
-	original *segment
-	f        disk.File
-	buf      []byte
-	pos      int64 // of buf in the file
-}
-
-func (o *copyOf) name() string { return o.c.dir.path(o.with.LogName() + ".tmp") }
-
-func (o *copyOf) create() (err error) {
-	fsys := o.c.dir.d.fs
-	if err := fsys.Remove(o.name()); err != nil && !errors.Is(err, fs.ErrNotExist) { // left by a cleaning that failed
+	if err := c.commit(old, out.with, c.cuts, gone, purged, max(c.filter.Indexed(), until)); err != nil {
 		return err
 	}
-	o.f, err = fsys.Create(o.name())
-	return err
+	out.keep()
+	return nil
 }
 
-// add adds what is left of b.
-func (o *copyOf) add(b, left record.Batch) error {
+// wrote counts bytes that were written, and lets others run.
+func (c *cleaning) wrote(n int64) error {
+	c.stats.Written += n
+	return c.throttle(n)
+}
+
+// cleanedCopy is a segmentCopy that writes nothing for as long as its batches are those of one segment.
+type cleanedCopy struct {
+	*segmentCopy
+	c *cleaning
+	// original is that segment, or nil once there is a file.
+	original *segment
+}
+
+// addLeft adds what is left of b.
+func (o *cleanedCopy) addLeft(b, left record.Batch) error {
 	if o.original != nil && (len(left) != len(b) || &left[0] != &b[0]) {
 		if err := o.begin(); err != nil {
 			return err
 		}
 	}
-	if left == nil {
+
+	switch {
+	case left == nil:
 		return nil
+	case o.original != nil:
+		return o.note(left)
 	}
-	s := o.with
-	if s.size+int64(len(left)) > maxSegmentBytes {
-		return fmt.Errorf("the cleaned segment would have more than %d bytes; lower segment.bytes", maxSegmentBytes)
-	}
-	s.note(s.size, left.BaseOffset(), left.MaxTimestamp(), o.c.dir.d.indexInterval(o.c.o))
-	s.size += int64(len(left))
-	if o.original != nil {
-		return nil
-	}
-	if o.buf = append(o.buf, left...); len(o.buf) < o.c.step {
-		return nil
-	}
-	return o.write()
+	return o.add(left)
 }
 
 // begin writes what precedes the first change.
-func (o *copyOf) begin() error {
+func (o *cleanedCopy) begin() error {
 	from := o.original
 	o.original = nil
 	if err := o.create(); err != nil {
 		return err
 	}
+
 	h, err := o.c.store.acquire(from)
 	if err != nil {
 		return err
 	}
 	defer h.release()
-	cold := o.c.dir.d.coldReads(iosched.Bulk)
+
+	cold := o.dir.d.coldReads(iosched.Bulk)
 	for o.pos < o.with.size {
-		n := min(int64(o.c.step), o.with.size-o.pos)
+		n := min(int64(o.step), o.with.size-o.pos)
 		o.buf = slices.Grow(o.buf[:0], int(n))[:n]
 		cold.load(h.f, o.pos, o.pos+n, o.with.size)
 		if o.buf, err = disk.ReadFull(h.f, o.pos, o.buf); err != nil {
@@ -258,44 +245,4 @@ func (o *copyOf) begin() error {
 		}
 	}
 	return nil
-}
-
-func (o *copyOf) write() error {
-	n, err := o.c.dir.d.writeback.writeInSteps(o.f, o.buf, o.pos)
-	o.pos += int64(n)
-	o.buf = o.buf[:0]
-	o.c.stats.Written += int64(n)
-	if err == nil {
-		err = o.c.dir.d.writeback.writeOut(iosched.Bulk, dirtyRanges{{h: &handle{f: o.f}, from: o.pos - int64(n), to: o.pos}})
-	}
-	if err != nil {
-		return err
-	}
-	return o.c.throttle(int64(n))
-}
-
-// finish makes the file durable.
-func (o *copyOf) finish() error {
-	err := o.write()
-	if err == nil && !o.c.dir.d.hooks.noCleanSync {
-		err = o.f.Sync()
-	}
-	if cerr := o.f.Close(); err == nil {
-		err = cerr
-	}
-	o.f = nil
-	if err != nil {
-		_ = o.c.dir.d.fs.Remove(o.name())
-		return err
-	}
-	o.with.synced, o.with.alloc, o.with.dirSynced = o.with.size, o.with.size, true
-	return nil
-}
-
-// discard removes a file that was not finished.
-func (o *copyOf) discard() {
-	if o.f != nil {
-		_ = o.f.Close()
-		_ = o.c.dir.d.fs.Remove(o.name())
-	}
 }

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/commitlog/leaderepoch"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // A repair writes a new segment from the intact batches of a damaged one and from other replicas, and swaps it in as the
@@ -33,6 +35,8 @@ func (l *Log) Repair(ctx context.Context, d *Damage, sources []Source) error {
 	}
 	return err
 }
+
+var errNoRoomToRepair = fmt.Errorf("%w: a repair needs room for a copy of the segment", disk.ErrFull)
 
 // repair is one attempt to replace consecutive segments by one without damage. It belongs to one goroutine.
 type repair struct {
@@ -178,7 +182,13 @@ func (r *repair) run(write func() error) error {
 	// A cleaning may be writing a file for the same offsets. Its generation is at most one above the log's.
 	id := layout.SegmentID{Base: r.from, Gen: r.state.gen + 2, Until: r.to}
 
-	r.out, r.next = newSegmentCopy(r.log.dir(), r.log.opts.Load(), id, excerptBytes/4), r.from
+	// The disk must not fill up for a repair, because then it would refuse appends to all its logs.
+	if spare, err := r.log.d.space.Spare(); err == nil && spare < r.oldSize() {
+		return errNoRoomToRepair
+	}
+
+	r.out = newSegmentCopy(r.log.dir(), r.log.opts.Load(), newEmptySegment(id), scrubStep)
+	r.next = r.from
 	if err := r.out.create(); err != nil {
 		return err
 	}
@@ -191,6 +201,12 @@ func (r *repair) run(write func() error) error {
 		return err
 	}
 	return r.commit()
+}
+
+func (r *repair) oldSize() int64 {
+	r.log.store.st.Lock()
+	defer r.log.store.st.Unlock()
+	return r.old.size()
 }
 
 // copyAround copies the intact batches of a segment, and fills in the others. It believes no earlier verdict on them, because

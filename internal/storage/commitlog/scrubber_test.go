@@ -159,12 +159,12 @@ func TestCompactionResumesAfterARepair(t *testing.T) {
 	d := onlyDamage(t, a)
 
 	a.l.compactor.abandon(d)
-	if a.l.Dirt().Problem == nil {
+	if a.l.Compactor().Dirt().Problem == nil {
 		t.Fatal("the cleaner has no problem")
 	}
 
 	must(t, a.l.Repair(t.Context(), d, []Source{sourceOf(all[1])}))
-	if err := a.l.Dirt().Problem; err != nil {
+	if err := a.l.Compactor().Dirt().Problem; err != nil {
 		t.Error(err)
 	}
 }

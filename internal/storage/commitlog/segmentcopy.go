@@ -17,6 +17,8 @@ type segmentCopy struct {
 	dir      partitionDir
 	interval int64 // of the index
 	step     int   // bytes to write at a time
+	// pace is told of each write, unless it is nil. Its error ends the copy.
+	pace func(bytes int64) error
 
 	// with describes all batches that were added. The file has them up to pos, and buf the rest.
 	with *segment
@@ -27,8 +29,9 @@ type segmentCopy struct {
 	exists bool
 }
 
-func newSegmentCopy(dir partitionDir, o *Options, id layout.SegmentID, step int) *segmentCopy {
-	return &segmentCopy{dir: dir, interval: dir.d.indexInterval(o), step: step, with: newEmptySegment(id)}
+// newSegmentCopy returns a copy without a file. with is empty.
+func newSegmentCopy(dir partitionDir, o *Options, with *segment, step int) *segmentCopy {
+	return &segmentCopy{dir: dir, interval: dir.d.indexInterval(o), step: step, with: with}
 }
 
 func (c *segmentCopy) name() string { return c.dir.path(c.with.LogName() + ".tmp") }
@@ -76,11 +79,14 @@ func (c *segmentCopy) write() error {
 	from := c.pos
 	n, err := c.dir.d.writeback.writeInSteps(c.f, c.buf, from)
 	c.pos, c.buf = from+int64(n), c.buf[:0]
-	if err != nil {
-		return err
+	if err == nil {
+		err = c.dir.d.writeback.writeOut(iosched.Bulk, dirtyRanges{{h: &handle{f: c.f}, from: from, to: c.pos}})
 	}
 
-	return c.dir.d.writeback.writeOut(iosched.Bulk, dirtyRanges{{h: &handle{f: c.f}, from: from, to: c.pos}})
+	if err != nil || c.pace == nil {
+		return err
+	}
+	return c.pace(int64(n))
 }
 
 // finishAt makes the file durable, as the segment that ends at offset until.
