@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/http"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -24,6 +25,8 @@ const (
 	smallRequestBytes = 1 << 20
 	// reserveShare divides the budget. The reserve keeps small requests working while large ones have taken all the rest.
 	reserveShare = 8
+	// idleShare divides a limit, and gives what other work may hold on a server that counts as idle.
+	idleShare = 8
 )
 
 // Pool is the memory that the accounts of a process share. A nil Pool has no limit. It is safe for concurrent use.
@@ -86,7 +89,8 @@ func (p *Pool) take(what string, n, total, spare int64) error {
 	for {
 		used := p.used.Load()
 		if n > limit-used-spare {
-			return &ExceededError{What: what, Needed: total, Limit: p.limit, Temporary: total <= limit}
+			others := used - (total - n)
+			return &ExceededError{What: what, Needed: total, Limit: p.limit, Temporary: total <= limit && IsContended(others, p.limit)}
 		}
 
 		if p.used.CompareAndSwap(used, used+n) {
@@ -94,6 +98,12 @@ func (p *Pool) take(what string, n, total, spare int64) error {
 		}
 	}
 }
+
+// IsContended reports whether other work holds enough of a limit that a refusal is its fault, and a retry may succeed.
+//
+// Most requests are charged bit by bit, so one that can never fit is refused just before it has the whole limit to itself: idle
+// sessions, caches and small requests always hold a little. Its client would otherwise retry for ever.
+func IsContended(heldByOthers, limit int64) bool { return heldByOthers > limit/idleShare }
 
 // Account is the memory of one request, session or query. A nil Account has no limit. It is safe for concurrent use.
 type Account struct {
@@ -224,6 +234,14 @@ type ExceededError struct {
 func IsTemporary(err error) bool {
 	refusal, ok := errors.AsType[*ExceededError](err)
 	return ok && refusal.Temporary
+}
+
+// HTTPStatus returns 429 if a retry may succeed, and otherwise 413.
+func (e *ExceededError) HTTPStatus() int {
+	if e.Temporary {
+		return http.StatusTooManyRequests
+	}
+	return http.StatusRequestEntityTooLarge
 }
 
 // Error names the limit and a remedy.

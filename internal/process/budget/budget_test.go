@@ -37,6 +37,21 @@ func TestLargeRequestsLeaveRoomForSmallOnes(t *testing.T) {
 	}
 }
 
+func TestARequestThatGrowsWithoutEndIsNotToldToRetry(t *testing.T) {
+	for held, want := range map[int64]int{0: 413, 3 << 20: 413, 30 << 20: 429} {
+		pool := New(64 << 20)
+		request := pool.Open()
+		err := pool.Open().Charge("other work", held)
+		for err == nil {
+			err = request.Charge("rows", 64<<10)
+		}
+
+		if refusal, _ := errors.AsType[*ExceededError](err); refusal.HTTPStatus() != want {
+			t.Errorf("beside %d bytes: got status %d, %v", held, refusal.HTTPStatus(), err)
+		}
+	}
+}
+
 func TestAPoolIsNeverOverdrawnAndEndsEmpty(t *testing.T) {
 	const seed, limit = 1, 32 << 20
 

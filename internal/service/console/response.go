@@ -61,8 +61,8 @@ func writeError(w http.ResponseWriter, err error) {
 	case failure.CodeUnreachable, failure.CodeTimeout:
 		status = http.StatusServiceUnavailable
 	}
-	if errors.As(err, new(*budget.ExceededError)) {
-		status = http.StatusTooManyRequests
+	if exceeded, ok := errors.AsType[*budget.ExceededError](err); ok {
+		status = exceeded.HTTPStatus()
 	}
 	if errors.Is(err, errNoSession) {
 		p, status = problem{Code: failure.CodeAuth, What: errNoSession.Error()}, http.StatusUnauthorized

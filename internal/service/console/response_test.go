@@ -3,10 +3,12 @@ package console
 import (
 	"bytes"
 	"encoding/json"
+	"net/http/httptest"
 	"reflect"
 	"regexp"
 	"testing"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/testing/mutate"
 )
 
@@ -36,4 +38,14 @@ func FuzzOnlyLongIntegersAreQuoted(f *testing.F) {
 			t.Errorf("%s became %s", text, got)
 		}
 	})
+}
+
+func TestOnlyARequestThatMayFitLaterGetsStatus429(t *testing.T) {
+	for temporary, want := range map[bool]int{true: 429, false: 413} {
+		w := httptest.NewRecorder()
+		writeError(w, &budget.ExceededError{What: "the request", Temporary: temporary})
+		if w.Code != want {
+			t.Errorf("temporary=%t: got status %d", temporary, w.Code)
+		}
+	}
 }

@@ -142,3 +142,16 @@ func TestATableIsScannedInTheOrderOfItsKeys(t *testing.T) {
 		s.want(s.do("/query-stream", script(query)), "400 ", "would scan table T")
 	}
 }
+
+func TestAQueryThatCanNeverFitIsNotToldToRetry(t *testing.T) {
+	c := newCluster(t)
+	s := c.start("klamm.query.memory.bytes=8388608", "klamm.spill.bytes=33554432", "klamm.spill.dir="+t.TempDir())
+
+	for _, query := range []string{
+		"SELECT cardinality(array_agg(repeat('x', 100000))) FROM generate_series(1, 1000);",
+		"SELECT repeat('x', 100000) || n AS s FROM generate_series(1, 1000) AS n ORDER BY s;",
+	} {
+		body := fmt.Sprintf(`{"sql": %q, "properties": {"klamm.dialect": "standard"}}`, query)
+		s.want(s.do("/query-stream", strings.NewReader(body)), `"error_code":413`)
+	}
+}

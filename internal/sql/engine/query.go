@@ -275,11 +275,12 @@ func (q *Query) onFault(f exec.Fault) {
 
 // spillOptions makes a query spill before it exhausts the process's budget too, which its reading needs as well.
 func (q *Query) spillOptions(account *budget.Account) spill.Options {
-	bytes := min(q.engine.QueryMemoryBytes, q.engine.TotalMemoryBytes, math.MaxInt)
+	most := min(q.engine.QueryMemoryBytes, q.engine.TotalMemoryBytes, math.MaxInt)
+	bytes := most
 	if pool := account.Pool(); pool != nil {
-		bytes = min(bytes, pool.Limit()/2)
+		most, bytes = min(most, pool.Limit()), min(bytes, pool.Limit()/2)
 	}
-	return spill.Options{Reserve: q.reserve, MemoryBytes: int(bytes), Disk: q.engine.disk}
+	return spill.Options{Reserve: q.reserve, MemoryBytes: int(bytes), MaxBytes: int(most), Disk: q.engine.disk}
 }
 
 // reserve takes bytes from the budgets, or gives them back if they are negative.
@@ -297,8 +298,11 @@ func (q *Query) count(bytes int) error {
 	switch total := q.engine.reserved.Add(int64(bytes)); {
 	case bytes <= 0:
 	case q.reserved > q.engine.QueryMemoryBytes:
-		return fmt.Errorf("%w: it holds more than %s of rows that cannot go to disk; add WHERE or LIMIT, "+
-			"or raise klamm.query.memory.bytes", exec.ErrMemory, humanize.Bytes(q.engine.QueryMemoryBytes))
+		return spill.NeverFits(fmt.Errorf("%w: it holds more than %s of rows that cannot go to disk; add WHERE or LIMIT, "+
+			"or raise klamm.query.memory.bytes", exec.ErrMemory, humanize.Bytes(q.engine.QueryMemoryBytes)))
+	case total > q.engine.TotalMemoryBytes && !budget.IsContended(total-q.reserved, q.engine.TotalMemoryBytes):
+		return spill.NeverFits(fmt.Errorf("%w: it needs more than the %s that all queries together may hold; "+
+			"add WHERE or LIMIT, or raise klamm.total.memory.bytes", exec.ErrMemory, humanize.Bytes(q.engine.TotalMemoryBytes)))
 	case total > q.engine.TotalMemoryBytes:
 		return fmt.Errorf("%w: all queries together hold more than %s; try again later, or raise klamm.total.memory.bytes",
 			exec.ErrMemory, humanize.Bytes(q.engine.TotalMemoryBytes))

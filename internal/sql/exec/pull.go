@@ -16,7 +16,6 @@ import (
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/spill"
-	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -25,7 +24,7 @@ import (
 var ErrLimit = bounded.ErrLimit
 
 // ErrMemory is wrapped by the error of a query that needs more memory than it may have.
-var ErrMemory = sqlstate.OutOfMemory.Errorf("the query needs too much memory")
+var ErrMemory = spill.ErrMemory
 
 // ErrDisk is wrapped by the error of a query that cannot write its rows to disk.
 var ErrDisk = spill.ErrDisk

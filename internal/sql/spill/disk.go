@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/sql/sqlstate"
 )
 
@@ -16,6 +17,12 @@ const pageBytes = 16 << 10
 
 // ErrDisk is wrapped by the error of a query that cannot write its rows to disk.
 var ErrDisk = sqlstate.DiskFull.Errorf("the query's rows fit neither in memory nor on disk")
+
+// ErrMemory is wrapped by the error of a query that needs more memory than it may have.
+var ErrMemory = sqlstate.OutOfMemory.Errorf("the query needs too much memory")
+
+// NeverFits marks a lack of memory or disk space that the query would also meet on an idle server. Clients do not retry its code.
+func NeverFits(err error) error { return sqlstate.ProgramLimitExceeded.Wrap(err) }
 
 // Disk is the space that all queries share. It is safe for concurrent use.
 type Disk struct {
@@ -71,11 +78,17 @@ func (f *file) allocate() (page int64, err error) {
 	}
 
 	f.pages++
-	if f.disk.used.Add(pageBytes) > f.disk.limit {
-		return 0, fmt.Errorf("%w: all queries together may have %s there; add WHERE or LIMIT, select fewer columns, "+
-			"or raise klamm.spill.bytes", ErrDisk, humanize.Bytes(f.disk.limit))
+	used := f.disk.used.Add(pageBytes)
+	if used <= f.disk.limit {
+		return f.pages - 1, nil
 	}
-	return f.pages - 1, nil
+
+	err = fmt.Errorf("%w: all queries together may have %s there; add WHERE or LIMIT, select fewer columns, "+
+		"or raise klamm.spill.bytes", ErrDisk, humanize.Bytes(f.disk.limit))
+	if !budget.IsContended(used-f.pages*pageBytes, f.disk.limit) {
+		err = NeverFits(err)
+	}
+	return 0, err
 }
 
 func (f *file) failure(err error) error {

@@ -13,6 +13,8 @@ type Options struct {
 	Reserve func(bytes int) error
 	// MemoryBytes is about where Reserve begins to fail. Rows go to disk well before that.
 	MemoryBytes int
+	// MaxBytes is what Reserve never grants more than, or 0 if that is unknown.
+	MaxBytes int
 	// Disk is nil if rows must stay in memory.
 	Disk *Disk
 }

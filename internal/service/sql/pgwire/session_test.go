@@ -143,7 +143,15 @@ func TestASessionOutlivesRefusalsAndGivesBackItsMemory(t *testing.T) {
 
 	f.wantPart(run(c, "SELECT 1"+strings.Repeat(" ", 3<<20)), refusal)
 	f.wantPart(ask(c, "SELECT $1::text", strings.Repeat(" ", 3<<20)), refusal)
-	f.wantPart(run(c, "SELECT 1 IN ("+strings.Repeat("1,", 100_000)+"1)"), "(SQLSTATE 53200)")
+	f.wantPart(run(c, "SELECT 1 IN ("+strings.Repeat("1,", 100_000)+"1)"), "(SQLSTATE 54000)")
+
+	other := pool.Open()
+	if err := other.Charge("another request", 6<<20); err != nil {
+		t.Fatal(err)
+	}
+	f.wantPart(run(c, "SELECT 1 IN ("+strings.Repeat("1,", 4000)+"1)"), "(SQLSTATE 53200)")
+	other.Close()
+
 	f.want(run(c, "BEGIN; DECLARE k CURSOR FOR SELECT LPAD('', 100000, 'a') FROM orders; FETCH 2 k"), "FETCH 2")
 	f.wantPart(run(c, strings.Repeat(" ", 32<<20)), "the limit for a message")
 

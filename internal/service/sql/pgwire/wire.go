@@ -99,8 +99,10 @@ func codeOf(err error) sqlstate.Code {
 	switch {
 	case errors.Is(err, access.ErrLoginEnded):
 		return sqlstate.InvalidAuthorization
-	case errors.As(err, new(*budget.ExceededError)):
+	case budget.IsTemporary(err):
 		return sqlstate.OutOfMemory
+	case errors.As(err, new(*budget.ExceededError)):
+		return sqlstate.ProgramLimitExceeded
 	}
 
 	return cmp.Or(sqlstate.Of(err), sqlstate.SystemError)

@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/sql/exec"
+	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/serde"
 )
@@ -43,6 +44,8 @@ func asAPIError(err error) *apiError {
 		return e
 	}
 	e := &apiError{status: http.StatusBadRequest, err: err}
+	exceeded, overBudget := errors.AsType[*budget.ExceededError](err)
+	noRoom := errors.Is(err, exec.ErrMemory) || errors.Is(err, exec.ErrDisk)
 	switch code := failure.From(err).Code; {
 	case errors.Is(err, engine.ErrForbidden):
 		e.status, e.code = http.StatusForbidden, codeForbidden
@@ -50,7 +53,11 @@ func asAPIError(err error) *apiError {
 		e.status = http.StatusExpectationFailed
 	case errors.Is(err, access.ErrLoginEnded):
 		e.status = http.StatusUnauthorized
-	case errors.Is(err, exec.ErrMemory), errors.Is(err, exec.ErrDisk), errors.As(err, new(*budget.ExceededError)):
+	case overBudget:
+		e.status = exceeded.HTTPStatus()
+	case noRoom && sqlstate.Of(err) == sqlstate.ProgramLimitExceeded:
+		e.status = http.StatusRequestEntityTooLarge
+	case noRoom:
 		e.status = http.StatusTooManyRequests
 	case statelog.IsTopicError(err):
 		e.status = http.StatusServiceUnavailable
