@@ -192,3 +192,43 @@ func TestPersistentQueriesTheCatalogAndVariablesHaveLimits(t *testing.T) {
 		t.Error("only a new variable has to be refused")
 	}
 }
+
+// The input of each query would fill the disk before the aggregate got to its result.
+func TestAHopelessAggregateFailsBeforeItFillsTheDisk(t *testing.T) {
+	s := shopSession(t)
+	s.Engine = engine.New(engine.Options{Store: s.Store, QueryMemoryBytes: 32 << 20, SpillBytes: 64 << 20, SpillDir: t.TempDir()})
+	if _, err := s.Run(t.Context(), syntax.Text{SQL: "SET 'klamm.dialect' = 'standard'"}); err != nil {
+		t.Fatal(err)
+	}
+
+	const (
+		large    = "repeat('x', 1000000)"
+		rows     = " FROM generate_series(1, 2000) AS n"
+		tooLong  = "STRING_AGG has failed: the result would have more than 16 MiB"
+		tooLarge = "for one group, which cannot go to disk"
+	)
+	for sql, want := range map[string]string{
+		"length(string_agg(" + large + ", ''))" + rows:                        tooLong,
+		"length(string_agg('', " + large + "))" + rows:                        tooLong,
+		"length(string_agg(" + large + ", '' ORDER BY n DESC))" + rows:        tooLong,
+		"length(string_agg(" + large + ", ''))" + rows + " GROUP BY n % 2":    tooLong,
+		"cardinality(array_agg(" + large + "))" + rows:                        tooLarge,
+		"cardinality(collect_list(" + large + "))" + rows:                     tooLarge,
+		"json_agg(" + large + ") IS NULL" + rows:                              tooLarge,
+		"json_object_agg(n, " + large + ") IS NULL" + rows:                    tooLarge,
+		"length(mode() WITHIN GROUP (ORDER BY " + large + "))" + rows:         tooLarge,
+		"cardinality(collect_set(" + large + " || n))" + rows:                 "raise klamm.query.memory.bytes",
+		"json_agg(true) IS NULL FROM generate_series(1, 3000) a, " + rows[6:]: "more than 1048576 values",
+	} {
+		if got := show(t.Context(), s, syntax.Text{SQL: "SELECT " + sql}); !strings.Contains(got, want) {
+			t.Errorf("%s: want %q in %.300s", sql, want, got)
+		}
+	}
+
+	// The first delimiter is no part of the result.
+	const fits = "SELECT length(string_agg(repeat('x', 1048575), CASE n WHEN 16 THEN 'a long delimiter' ELSE ',' END ORDER BY n DESC)) " +
+		"FROM generate_series(1, 16) AS n"
+	if got := show(t.Context(), s, syntax.Text{SQL: fits}); !strings.Contains(got, "16777215") {
+		t.Errorf("a result just below the limit: got %.300s", got)
+	}
+}

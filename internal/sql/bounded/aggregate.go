@@ -30,6 +30,7 @@ type aggregation struct {
 // of its ORDER BY.
 type aggregateCall struct {
 	*function.Aggregator
+	name                   string
 	filter                 int // a column, or -1
 	first, lastArg, end    int // the arguments are the columns from first to before lastArg
 	distinct, hasFixedSize bool
@@ -54,7 +55,7 @@ func (x *inputColumns) add(exprs ...*check.Expr) int {
 func (x *inputColumns) end() int { return x.offset + len(x.exprs) }
 
 func (c *compiler) addCall(x *inputColumns, call plan.AggregateCall) aggregateCall {
-	a := aggregateCall{Aggregator: c.Aggregator(call.Expr), filter: -1, distinct: call.Expr.Distinct}
+	a := aggregateCall{Aggregator: c.Aggregator(call.Expr), name: call.Expr.Name, filter: -1, distinct: call.Expr.Distinct}
 	a.hasFixedSize = a.Aggregator != nil && !a.Grows && call.Expr.Type.HasFixedSize()
 	if call.Filter != nil {
 		a.filter = x.add(call.Filter)

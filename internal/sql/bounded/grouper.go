@@ -16,6 +16,8 @@ type group struct {
 	number     int // in grouper.groups
 	size       int // the bytes that are charged for it
 	added      int // the bytes of its inputs since then
+	// forecasts has an entry for each call once one of them needs it.
+	forecasts []forecast
 }
 
 // grouper is one pass of an aggregation. As in standard SQL, NULL is a key like any other.
@@ -112,10 +114,8 @@ func (g *grouper) addTo(to *group, input types.Row) (err error) {
 		case !call.takes(input):
 		case b.distinct != nil:
 			err = b.distinct.add(b.rowOf(to, input[call.first:call.end]))
-		case b.sorter != nil:
-			err = b.sorter.Add(b.rowOf(to, input[call.first:call.end]))
 		default:
-			err = g.compiler.add(call, &states[i], input[call.first:call.lastArg])
+			err = g.take(i, to, input[call.first:call.end])
 		}
 		if err != nil {
 			return err
@@ -126,6 +126,20 @@ func (g *grouper) addTo(to *group, input types.Row) (err error) {
 		return nil
 	}
 	return g.measure(to, input)
+}
+
+// take adds the columns of a call without DISTINCT to a group's state, or to the backlog.
+func (g *grouper) take(i int, to *group, columns types.Row) error {
+	call, b := &g.calls[i], &g.backlogs[i]
+	args := columns[:call.lastArg-call.first]
+	if needed, err := g.foresee(i, to, args); err != nil || !needed {
+		return err
+	}
+
+	if b.sorter != nil {
+		return b.sorter.Add(b.rowOf(to, columns))
+	}
+	return g.compiler.add(call, &to.values[g.keys+i], args)
 }
 
 func (b *backlog) rowOf(to *group, columns types.Row) types.Row {
@@ -142,7 +156,7 @@ func (g *grouper) measure(changed *group, input types.Row) error {
 	}
 
 	before := changed.size
-	changed.size = groupBytes + types.RowSize(changed.values)
+	changed.size = groupBytes + types.RowSize(changed.values) + forecastBytes*len(changed.forecasts)
 	changed.added = 0
 	if err := g.memory.Add(changed.size - before); err != nil {
 		return err
@@ -157,18 +171,27 @@ func (g *grouper) measure(changed *group, input types.Row) error {
 // stopGrowing holds back the arguments for states that grow, so that flush can complete one group at a time.
 func (g *grouper) stopGrowing() {
 	for i := range g.calls {
-		if !g.calls[i].hasFixedSize && g.backlogs[i].sorter == nil {
+		call := &g.calls[i]
+
+		// The only group would get all the rows back. If its state has a limit, they are best dropped or refused at once.
+		isFutile := len(g.groups) == 1 && call.Keeps == nil
+		if !call.hasFixedSize && g.backlogs[i].sorter == nil && !isFutile {
 			g.startSorting(i)
 		}
 	}
 }
 
 // queue takes a row of a backlog that has passed DISTINCT.
-func (g *grouper) queue(call int, row types.Row) error {
-	if sorter := g.backlogs[call].sorter; sorter != nil {
+func (g *grouper) queue(i int, row types.Row) error {
+	call := &g.calls[i]
+	if needed, err := g.foresee(i, g.groups[row[0].(int64)], row[1:1+call.lastArg-call.first]); err != nil || !needed {
+		return err
+	}
+
+	if sorter := g.backlogs[i].sorter; sorter != nil {
 		return sorter.Add(row)
 	}
-	return g.apply(call, row)
+	return g.apply(i, row)
 }
 
 // apply adds a row of a backlog to its state.
@@ -200,7 +223,7 @@ func (g *grouper) flush(next Consumer) error {
 			return err
 		}
 		g.memory.Remove(current.size)
-		current.values = nil
+		current.values, current.forecasts = nil, nil
 	}
 
 	if g.windows != nil {

@@ -24,6 +24,10 @@ type Aggregator struct {
 	Check func(state any) error
 	// Grows says that the size of a state depends on the rows.
 	Grows bool
+	// Keeps is nil unless the state grows with every row. It returns the least memory that a row's arguments add to it, in bytes.
+	Keeps func(args []any) int
+	// Limit is nil unless the result has a limit that it approaches with every row.
+	Limit *ResultLimit
 	// Commutative says that Merge gives exactly the result of Add, however the rows were divided and ordered.
 	Commutative bool
 	// InPlace may be nil. It gives the same results without allocating for each row, but cannot store or remove anything.
@@ -32,6 +36,32 @@ type Aggregator struct {
 	// state, whose result depends only on the rows that are present. It cannot merge.
 	Exact *Aggregator
 }
+
+// ResultLimit tells from the rows alone that Check will fail, so that a query need not read or store the rest of its input.
+type ResultLimit struct {
+	// Weight returns what a row's arguments add to the result at least. The row that comes first may add only least of that.
+	Weight func(args []any) (weight, least int)
+	// Max is the greatest sum of weights that can have a result.
+	Max int
+	// Err is the error beyond that.
+	Err error
+}
+
+// Tally adds up the rows of one result for a ResultLimit. It needs no order. The zero value has no rows.
+type Tally struct {
+	weight   int
+	discount int // the most that any row would add less if it came first
+}
+
+// Add adds the arguments of a row.
+func (t *Tally) Add(l *ResultLimit, args []any) {
+	weight, least := l.Weight(args)
+	t.weight += weight
+	t.discount = max(t.discount, weight-least)
+}
+
+// Exceeds reports whether the result of the rows so far, and of any further ones, is beyond the limit.
+func (t *Tally) Exceeds(l *ResultLimit) bool { return t.weight-t.discount > l.Max }
 
 // CopyState returns a state that the functions of an Aggregator can change without changing the original.
 func CopyState(state any) any {

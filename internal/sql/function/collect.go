@@ -3,6 +3,7 @@ package function
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -71,6 +72,9 @@ func (c *Call) collectLimit() (limit int, onDrop func()) {
 
 func collectList(c *Call) (*Aggregator, error) {
 	a := listOfValues().limited(c.collectLimit())
+	if c.Limit == math.MaxInt {
+		a.Keeps = func(args []any) int { return types.Size(args[0]) }
+	}
 	a.Merge = func(state, later any) (any, error) {
 		for _, v := range asList(later) {
 			state, _ = a.Add(state, []any{v}) // it cannot fail

@@ -1,8 +1,10 @@
 package function
 
 import (
+	"fmt"
 	"slices"
 
+	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -15,7 +17,9 @@ func defineStandardCollectors(s section) {
 	s.addNames("JSONB_AGG JSON_AGG", "Returns all values as a JSON array.", cost{},
 		aggregate("value ANY -> JSON", func(c *Call) (*Aggregator, error) {
 			t := types.ArrayOf(c.Args[0])
-			return allValues(func(values []any) (any, error) { return types.ToJSON(values, &t) }), nil
+			a := allValues(func(values []any) (any, error) { return types.ToJSON(values, &t) })
+			a.Limit = jsonLimit()
+			return a, nil
 		}))
 	s.addNames("JSONB_OBJECT_AGG JSON_OBJECT_AGG", "Returns a JSON object. If a key is repeated, the last value wins.",
 		cost{}, aggregate("key ANY, value ANY -> JSON", objectAgg))
@@ -47,7 +51,17 @@ func orderedExtreme(sign int) func(*Call) (*Aggregator, error) {
 // allValues returns an aggregate whose state is an array of all values.
 func allValues(result func(values []any) (any, error)) *Aggregator {
 	a := listAggregator(func(list []any, v any) []any { return append(list, v) })
+	a.Keeps = func(args []any) int { return types.RowSize(args) }
 	return a.finishing(func(state any) (any, error) { return result(asList(state)) })
+}
+
+// jsonLimit is the limit of an aggregate that makes at least one JSON value of each row.
+func jsonLimit() *ResultLimit {
+	return &ResultLimit{
+		Weight: func([]any) (weight, least int) { return 1, 1 },
+		Max:    schema.MaxJSONValues,
+		Err:    fmt.Errorf("%w for JSON: the result would have more than %d values", types.ErrOutOfRange, schema.MaxJSONValues),
+	}
 }
 
 // stringAgg's state is an array with a delimiter before each value.
@@ -59,8 +73,29 @@ func stringAgg(*Call) (*Aggregator, error) {
 		}
 		return append(asList(state), args[1], args[0]), nil
 	}
+	a.Keeps = sizeUnlessNull
+	a.Limit = &ResultLimit{Weight: joinedBytes, Max: MaxResultBytes, Err: errTooLarge}
 
 	return a, nil
+}
+
+// joinedBytes is the Weight of stringAgg. The first row's delimiter is left out.
+func joinedBytes(args []any) (weight, least int) {
+	value, ok := args[0].(string)
+	if !ok {
+		return 0, 0
+	}
+
+	delimiter, _ := args[1].(string)
+	return len(delimiter) + len(value), len(value)
+}
+
+// sizeUnlessNull is the Keeps of an aggregate that keeps its first argument, and skips NULL.
+func sizeUnlessNull(args []any) int {
+	if args[0] == nil {
+		return 0
+	}
+	return types.Size(args[0])
 }
 
 // objectAgg's state is an array with a key before each value.
@@ -85,6 +120,8 @@ func objectAgg(c *Call) (*Aggregator, error) {
 		}
 		return append(asList(state), types.JSONKey(args[0], &c.Args[0]), args[1]), nil
 	}
+	a.Keeps = func(args []any) int { return types.Size(args[1]) }
+	a.Limit = jsonLimit()
 	return a, nil
 }
 

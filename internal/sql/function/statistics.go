@@ -105,6 +105,7 @@ func ofSorted(c *Call, result func(sorted []any) (any, error)) *Aggregator {
 
 	a := listAggregator(appendUnlessNull)
 	a.Commutative = true
+	a.Keeps = sizeUnlessNull
 
 	return a.finishing(func(state any) (any, error) {
 		if len(asList(state)) == 0 {

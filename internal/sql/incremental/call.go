@@ -210,6 +210,7 @@ func (k *call) repeat(group []byte) any {
 	defer memory.Release()
 
 	var state any
+	var tally function.Tally
 	seen := map[string]bool{}
 	k.values.scan(group, func(e *entry) bool {
 		args, copies := k.decode(e.row), e.weight
@@ -222,6 +223,13 @@ func (k *call) repeat(group []byte) any {
 		}
 
 		for range copies {
+			if limit := k.f.Limit; limit != nil { // before the group can take all memory
+				tally.Add(limit, args)
+				if tally.Exceeds(limit) {
+					k.env.Compiler.Fail(k.Expr.Name, limit.Err)
+				}
+			}
+
 			if k.f.Grows || k.Expr.Distinct {
 				must(memory.Add(types.RowSize(args)))
 			}
