@@ -83,7 +83,7 @@ func notAlways() map[string]string {
 		"klamm_telemetry_refused_total": "no push is refused",
 	}
 	for _, name := range []string{"local_bytes", "remote_bytes", "pending_bytes", "upload_lag_seconds", "cache_bytes",
-		"failing_partitions", "store_differs", "uploaded_bytes_total", "downloaded_bytes_total", "errors_total"} {
+		"failing_partitions", "store_differs", "uploaded_bytes_total", "downloaded_bytes_total", "errors_total", "repairs_total"} {
 		m["klamm_tier_"+name] = "the node has no store; the tests of package tier read them"
 	}
 	for _, name := range []string{"newest_timestamp_seconds", "unsaved_seconds", "late", "hold_seconds",

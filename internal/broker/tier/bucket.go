@@ -20,7 +20,7 @@ type bucket struct {
 
 	uploads, downloads   pacer
 	uploaded, downloaded atomic.Int64
-	failed               atomic.Int64
+	failed, repaired     atomic.Int64
 }
 
 var errNoStore = errors.New("this broker has no store; set remote.log.storage.system.enable=true and the " +
@@ -49,16 +49,21 @@ func (b *bucket) put(ctx context.Context, key string, data []byte) error {
 	return err
 }
 
+// getRange fills into with the bytes of an object from a position on.
+func (b *bucket) getRange(ctx context.Context, key string, position int64, into []byte) error {
+	err := b.call(ctx, func(store objectstore.Store) error { return store.GetRange(ctx, key, position, into) })
+	if err == nil {
+		b.downloaded.Add(int64(len(into)))
+	}
+	return err
+}
+
 // getChunk fills into with a chunk of an extent, and checks it.
 func (b *bucket) getChunk(ctx context.Context, e tiering.Extent, c tiering.Chunk, into []byte) error {
-	err := b.call(ctx, func(store objectstore.Store) error {
-		return store.GetRange(ctx, e.Object, e.Position+c.Position, into)
-	})
-	if err != nil {
+	if err := b.getRange(ctx, e.Object, e.Position+c.Position, into); err != nil {
 		return err
 	}
 
-	b.downloaded.Add(int64(len(into)))
 	if tiering.Checksum(into) != c.CRC {
 		return b.damaged(e.Object, fmt.Errorf("%w: the checksum of the offsets from %d to %d is wrong",
 			tiering.ErrDamaged, c.Base, c.End-1))
@@ -103,7 +108,19 @@ func (b *bucket) meta(ctx context.Context, e tiering.Extent) (*tiering.Meta, err
 	if _, err := getDocument(ctx, b, e.Meta, m); err != nil {
 		return nil, err
 	}
+	if err := b.checkMeta(e, m); err != nil {
+		return nil, err
+	}
 	return m, nil
+}
+
+// checkMeta returns an error if an intact index is not that of an extent, as when the store has mixed up two objects.
+func (b *bucket) checkMeta(e tiering.Extent, m *tiering.Meta) error {
+	first, last := m.Chunks[0], m.Chunks[len(m.Chunks)-1]
+	if first.Base != e.Base || last.End != e.End || last.Position+last.Bytes != e.Bytes {
+		return b.damaged(e.Meta, fmt.Errorf("%w: it is the index of the offsets from %d to %d", tiering.ErrDamaged, first.Base, last.End-1))
+	}
+	return nil
 }
 
 // unfold returns the extents of a page, or the extent itself if it is none.

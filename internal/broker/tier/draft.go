@@ -68,6 +68,9 @@ func (l *leader) outdated(tier *metadata.Tier) bool {
 	if c == nil || c.key != tier.Manifest || c.home != l.home || l.floor > tier.Sequence {
 		return true
 	}
+	if lost := l.lostManifest.Load(); lost != nil && *lost == c.key {
+		return true // only this leader's memory has it
+	}
 
 	m, wanted := c.manifest, *c.manifest
 	l.describeTopic(&wanted)

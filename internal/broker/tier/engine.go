@@ -68,10 +68,13 @@ type Engine struct {
 	owners  *owners
 	watches watches
 	purges  purges
+	scrubs  scrubs
 
 	// steps limits how many leaders use the store at a time for anything except records. Those that must not wait
 	// for it take their turns in settling.
 	steps, settling chan struct{}
+	// verifying and scrubbing limit how many replicas read back objects at a time, each a chunk after another.
+	verifying, scrubbing chan struct{}
 
 	wake chan struct{}
 	view atomic.Pointer[view]
@@ -93,10 +96,11 @@ func (v *view) tiers(r *replica.Partition) bool {
 	return ok && (!o.disabling || r.Tier() != nil)
 }
 
-// The capacities of Engine.steps and Engine.settling.
+// The capacities of the engine's slots.
 const (
-	concurrentSteps    = 16
-	concurrentSettling = 64
+	concurrentSteps     = 16
+	concurrentSettling  = 64
+	concurrentVerifying = 2 * concurrentUploads
 )
 
 // New returns an engine, and makes it the Remote of the replicas.
@@ -109,6 +113,8 @@ func New(cfg Config) *Engine {
 		buffers:    newBuffers(),
 		steps:      make(chan struct{}, concurrentSteps),
 		settling:   make(chan struct{}, concurrentSettling),
+		verifying:  make(chan struct{}, concurrentVerifying),
+		scrubbing:  make(chan struct{}, 1),
 		wake:       make(chan struct{}, 1),
 		partitions: map[*replica.Partition]*partition{},
 	}
@@ -197,8 +203,10 @@ func (e *Engine) tick(now time.Time) bool {
 	current := e.track(v)
 	e.disks.measure(now, e.cfg.Dirs, current)
 
+	scrubbed := e.scrubs.finished(e)
 	for _, p := range current {
 		p.evict(now, e.disks.crowded(p.replica.Directory()))
+		p.scrub(now, scrubbed[p.replica.Directory()])
 		p.lead(now)
 	}
 

@@ -2,24 +2,11 @@ package tier
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
-	"github.com/klamm/klamm/internal/foundation/backoff"
-	"github.com/klamm/klamm/internal/foundation/cadence"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 )
-
-// confirmation is what a replica has seen in the store itself. The metadata proves only that the leader's store has the
-// records, and that may be a directory on the leader's own disk.
-type confirmation struct {
-	end     atomic.Int64 // the replica may delete the records before it
-	failure failure
-
-	// The goroutine owns the rest while busy is set, and the engine's tick otherwise.
-	busy     atomic.Bool
-	failures int // in a row
-	retryAt  time.Time
-}
 
 // confirmPatience is how long confirmations fail before that is a problem. A broker that has just started may have no
 // mark yet, and one whose metadata is behind looks for a manifest that was replaced.
@@ -51,7 +38,8 @@ func (p *partition) evict(now time.Time, crowded bool) {
 
 	b := log.Bounds()
 	stored := min(tier.End, p.confirmed.end.Load())
-	to := max(log.SegmentStart(min(expired, stored)), min(tier.Start, b.HighWatermark))
+	intact := p.verifyUpTo(now, log.SegmentStart(min(expired, stored)), crowded)
+	to := max(log.SegmentStart(intact), min(tier.Start, b.HighWatermark))
 	if err == nil && to > b.Start {
 		err = p.replica.Evict(to)
 	}
@@ -62,56 +50,59 @@ func (p *partition) evict(now time.Time, crowded bool) {
 
 // confirmUpTo starts a confirmation if the log has records before an offset that are not confirmed.
 func (p *partition) confirmUpTo(now time.Time, offset int64) {
-	c, e := &p.confirmed, p.engine
-	if c.busy.Load() || e.cfg.Store == nil {
-		return
-	}
+	c := &p.confirmed
 	if offset <= max(c.end.Load(), p.replica.Log().Bounds().Start, p.replica.Start()) {
-		c.failure.succeeded()
-		return
-	}
-	if now.Before(c.retryAt) {
+		c.needless()
 		return
 	}
 
-	c.busy.Store(true)
-	e.tasks.start(func(ctx context.Context) {
-		defer c.busy.Store(false)
-
-		err := withSlot(ctx, e.steps, p.confirm)
+	c.start(p.engine, now, p.engine.steps, func(ctx context.Context) error {
+		_, m, err := p.storedManifest(ctx)
 		if err == nil {
-			c.failures = 0
-			c.failure.succeeded()
-			cadence.Wake(e.wake)
-			return
+			c.end.Store(m.End)
 		}
-
-		c.failures++
-		c.retryAt = time.Now().Add(backoff.Nth(c.failures, firstRetry, e.options().longestRetry()))
-		c.failure.note(time.Now(), err)
+		return err
 	})
 }
 
-// confirm reads the committed manifest from the store.
-func (p *partition) confirm(ctx context.Context) error {
+// verifyUpTo returns how many of the records before an offset the replica may delete, and starts to verify the others.
+//
+// It verifies records only when they are about to go, since an object can be damaged at any time. A crowded disk does not wait
+// for a store that is down, because a full disk is the more certain harm.
+func (p *partition) verifyUpTo(now time.Time, offset int64, crowded bool) (end int64) {
+	c := &p.verified
+	from := max(c.end.Load(), p.replica.Log().Bounds().Start, p.replica.Start())
+	if offset <= from {
+		c.needless()
+		return offset
+	}
+
+	c.start(p.engine, now, p.engine.verifying, func(ctx context.Context) error { return p.verify(ctx, from, offset, c.end.Store) })
+	if err := c.failure.latest(); crowded && err != nil && !IsLost(err) {
+		return offset
+	}
+	return from
+}
+
+// storedManifest reads the committed manifest from the store, which must be the cluster's and have no other owner.
+func (p *partition) storedManifest(ctx context.Context) (*metadata.Tier, *tiering.Manifest, error) {
 	e, tier := p.engine, p.replica.Tier()
 	topic := e.view.Load().image.TopicByID(p.replica.TopicID())
 	if tier == nil || topic == nil || int(tier.PartitionIndex) >= len(topic.Partitions) {
-		return errResigned
+		return nil, nil, errResigned
 	}
 
 	// A leader always finds its own manifest. If it went ahead, followers that lag would have to skip those records.
 	if err := e.marker.checkShared(ctx, topic.Partitions[tier.PartitionIndex].Replicas); err != nil {
-		return err
+		return nil, nil, err
 	}
 	if _, err := e.owners.check(ctx, tier); err != nil {
-		return err
-	}
-	m, err := e.store.manifest(ctx, tier.Manifest)
-	if err != nil {
-		return err
+		return nil, nil, err
 	}
 
-	p.confirmed.end.Store(m.End)
-	return nil
+	m, err := e.store.manifest(ctx, tier.Manifest)
+	if l := p.leader.Load(); l != nil && IsLost(err) {
+		l.lostManifest.Store(new(tier.Manifest))
+	}
+	return tier, m, err
 }

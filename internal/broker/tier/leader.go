@@ -24,6 +24,7 @@ type leader struct {
 
 	committed    atomic.Pointer[committed] // the last manifest that was loaded or written
 	pendingSince atomic.Pointer[time.Time] // from time.Now; nil while everything is uploaded
+	lostManifest atomic.Pointer[string]    // the key of the last one that the replica could not read back
 	failure      failure
 	refused      failure // why the partition does not take over
 	stalled      failure // why its tiering cannot be turned off

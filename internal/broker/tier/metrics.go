@@ -13,7 +13,7 @@ type collector struct {
 
 	local, remote, pending, lag, failing *prometheus.Desc
 	uploaded, downloaded, errors, cache  *prometheus.Desc
-	differs                              *prometheus.Desc
+	differs, repairs                     *prometheus.Desc
 }
 
 func newCollector(e *Engine) *collector {
@@ -30,6 +30,7 @@ func newCollector(e *Engine) *collector {
 		uploaded:   desc("uploaded_bytes_total", "Bytes written to the store."),
 		downloaded: desc("downloaded_bytes_total", "Bytes read from the store."),
 		errors:     desc("errors_total", "Requests to the store that failed or returned a damaged object."),
+		repairs:    desc("repairs_total", "Missing or damaged objects that were uploaded again."),
 		cache:      desc("cache_bytes", "Memory that holds uploaded records for consumers."),
 		differs:    desc("store_differs", "1 if this broker's store is not the one that the other brokers use."),
 	}
@@ -38,7 +39,7 @@ func newCollector(e *Engine) *collector {
 // Describe implements prometheus.Collector.
 func (c *collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		c.local, c.remote, c.pending, c.lag, c.failing, c.uploaded, c.downloaded, c.errors, c.cache, c.differs,
+		c.local, c.remote, c.pending, c.lag, c.failing, c.uploaded, c.downloaded, c.errors, c.cache, c.differs, c.repairs,
 	} {
 		ch <- d
 	}
@@ -63,6 +64,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	counter(c.uploaded, store.uploaded.Load())
 	counter(c.downloaded, store.downloaded.Load())
 	counter(c.errors, store.failed.Load())
+	counter(c.repairs, store.repaired.Load())
 	gauge(c.cache, float64(c.engine.reader.chunks.bytes()))
 
 	differs := 0.0

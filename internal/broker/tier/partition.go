@@ -22,8 +22,17 @@ type partition struct {
 	overdue atomic.Bool
 	reads   failure
 	// disowned says which other cluster has taken over the objects.
-	disowned  failure
-	confirmed confirmation
+	disowned failure
+
+	// confirmed is how far the replica has seen a manifest in the store itself. The metadata proves only that the leader's
+	// store has the records, and that may be a directory on the leader's own disk.
+	confirmed check
+	// verified is how far it has read back the records that it is about to delete.
+	verified check
+	// scrubbed is how far it has read back those before scrubTo, since its directory's last scrub.
+	scrubbed check
+	scrubTo  int64
+	scrubDue bool
 }
 
 func newPartition(e *Engine, r *replica.Partition) *partition {

@@ -54,7 +54,9 @@ func (p *partition) problems() (all []tiering.Problem) {
 	}
 
 	add(tiering.OtherOwner, &p.disowned, 0)
-	add(tiering.NotInStore, &p.confirmed.failure, confirmPatience)
+	for _, c := range []*check{&p.confirmed, &p.verified, &p.scrubbed} {
+		add(tiering.NotInStore, &c.failure, confirmPatience)
+	}
 	if l := p.leader.Load(); l != nil {
 		add(tiering.DisablingStalled, &l.stalled, 0)
 		if l.topicOptions().takeOver {

@@ -119,6 +119,11 @@ func (l *leader) fill(b *builder, from, limit int64) error {
 		return fmt.Errorf("the log has no batch from offset %d to %d", from, limit)
 	}
 
+	return b.addTransactions(log, from)
+}
+
+// addTransactions completes the index with what a log knows about the producers of the batches from an offset on.
+func (b *builder) addTransactions(log *commitlog.Log, from int64) error {
 	if d := log.Txns().Undecided(from, b.extent.End); d != nil {
 		return fmt.Errorf("read offset %d for an upload: %w", from, d)
 	}
