@@ -226,8 +226,8 @@ func TestAHopelessAggregateFailsBeforeItFillsTheDisk(t *testing.T) {
 	}
 
 	// The first delimiter is no part of the result.
-	const fits = "SELECT length(string_agg(repeat('x', 1048575), CASE n WHEN 16 THEN 'a long delimiter' ELSE ',' END ORDER BY n DESC)) " +
-		"FROM generate_series(1, 16) AS n"
+	const fits = "SELECT length(string_agg(repeat('x', 1048575), " +
+		"CASE n WHEN 16 THEN 'a long delimiter' ELSE ',' END ORDER BY n DESC)) FROM generate_series(1, 16) AS n"
 	if got := show(t.Context(), s, syntax.Text{SQL: fits}); !strings.Contains(got, "16777215") {
 		t.Errorf("a result just below the limit: got %.300s", got)
 	}

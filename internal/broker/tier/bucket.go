@@ -118,7 +118,8 @@ func (b *bucket) meta(ctx context.Context, e tiering.Extent) (*tiering.Meta, err
 func (b *bucket) checkMeta(e tiering.Extent, m *tiering.Meta) error {
 	first, last := m.Chunks[0], m.Chunks[len(m.Chunks)-1]
 	if first.Base != e.Base || last.End != e.End || last.Position+last.Bytes != e.Bytes {
-		return b.damaged(e.Meta, fmt.Errorf("%w: it is the index of the offsets from %d to %d", tiering.ErrDamaged, first.Base, last.End-1))
+		return b.damaged(e.Meta, fmt.Errorf("%w: it is the index of the offsets from %d to %d",
+			tiering.ErrDamaged, first.Base, last.End-1))
 	}
 	return nil
 }

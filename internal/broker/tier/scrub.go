@@ -7,8 +7,8 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
-// scrubs notices when log directories have finished a scrub of their segments. The objects that have the same records are verified
-// then, so that their damage is found however long the records stay on the disks. It belongs to the engine's tick.
+// scrubs notices when log directories have finished a scrub of their segments. The objects that have the same records are
+// verified then, so that their damage is found however long the records stay on the disks. It belongs to the tick.
 type scrubs struct {
 	ages map[wire.UUID]time.Duration // of the directories' latest passes, at the previous tick
 }

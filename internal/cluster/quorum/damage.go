@@ -82,8 +82,8 @@ func (st *store) walk(visit func([]*raftpb.Entry) error) (mended bool, err error
 			if b, err = st.mend(d, at, term); err != nil {
 				return false, st.refuse(err)
 			}
-			st.log.Warn("one byte of the metadata log had changed on the disk; the checksum told what it was", "event", "metadata_log_mended",
-				"path", d.Path, "position", d.Position, "offset", at)
+			st.log.Warn("one byte of the metadata log had changed on the disk; the checksum told what it was",
+				"event", "metadata_log_mended", "path", d.Path, "position", d.Position, "offset", at)
 			mended, next = true, d.To
 		}
 		if err != nil {

@@ -63,8 +63,8 @@ func (st *store) checkHistory(m *raftpb.Message) error {
 	switch m.GetType() {
 	case raftpb.MsgHeartbeat:
 		if m.GetCommit() > st.raft.last {
-			return st.refuseOutdated(fmt.Errorf("the log ends at offset %d, but this node had confirmed everything up to offset %d",
-				st.raft.last, m.GetCommit()))
+			return st.refuseOutdated(fmt.Errorf(
+				"the log ends at offset %d, but this node had confirmed everything up to offset %d", st.raft.last, m.GetCommit()))
 		}
 	case raftpb.MsgApp:
 		if index, ok := st.conflict(m); ok {

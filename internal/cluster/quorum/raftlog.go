@@ -66,8 +66,8 @@ func openLog(o *Options, snaps *snapshots, hard *raftpb.HardState, voters *raftp
 		start, end = behind, behind
 	}
 	if hard.GetCommit() >= uint64(end) {
-		return nil, fmt.Errorf("the metadata log ends at offset %d although offset %d was committed, so the end of the log is missing",
-			end, hard.GetCommit())
+		return nil, fmt.Errorf("the metadata log ends at offset %d although offset %d was committed, "+
+			"so the end of the log is missing", end, hard.GetCommit())
 	}
 	// The process ended after it had stored a leader's snapshot, and before it had dropped the log that conflicts with it.
 	stale := len(voters.GetVoters()) > 1 && hard.GetCommit() == newest.index && start < behind &&

@@ -70,7 +70,8 @@ func (st *store) open() error {
 	end, stored := readEnd(o.FS, o.Path)
 	st.endStored = stored
 	if stored && st.raft.last <= end.Index && st.raft.end() != end {
-		return st.refuse(fmt.Errorf("the metadata log has lost its end: it had offset %d of epoch %d at the last stop", end.Index, end.Term))
+		return st.refuse(fmt.Errorf("the metadata log has lost its end: it had offset %d of epoch %d at the last stop",
+			end.Index, end.Term))
 	}
 	if damage != nil {
 		st.log.Warn("quorum-state was lost or damaged, and was made anew from the metadata log",
@@ -169,7 +170,8 @@ type refusal struct {
 }
 
 func (r *refusal) Error() string {
-	return fmt.Sprintf("quorum: the cluster's metadata in %s cannot be used: %v. Nothing was changed; %s", r.path, r.reason, r.remedy)
+	return fmt.Sprintf("quorum: the cluster's metadata in %s cannot be used: %v. Nothing was changed; %s",
+		r.path, r.reason, r.remedy)
 }
 
 func (r *refusal) Unwrap() error { return r.reason }

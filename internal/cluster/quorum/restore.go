@@ -73,7 +73,8 @@ func (r *restorer) run(ctx context.Context, idle func()) (*restoredLog, *raftpb.
 		r.waiting.Store(&text)
 		if now := time.Now(); now.After(warnAt) && ctx.Err() == nil {
 			warnAt = now.Add(restoreWarning)
-			r.opt.Logger.Warn("waiting for other controllers to restore the metadata", "event", "metadata_restore_waiting", "err", text)
+			r.opt.Logger.Warn("waiting for other controllers to restore the metadata",
+				"event", "metadata_restore_waiting", "err", text)
 		}
 
 		idle()
@@ -223,7 +224,8 @@ func fromAny(holders []*inventory, fetch func(addr string) error) (err error) {
 func (r *restorer) fetchSnapshot(ctx context.Context, addr string, restored *restoredLog) error {
 	var data []byte
 	for {
-		piece, err := r.query(ctx, addr, restoreQuery{Snapshot: &restored.base, Position: int64(len(data))}, 5*r.opt.ElectionTimeout)
+		q := restoreQuery{Snapshot: &restored.base, Position: int64(len(data))}
+		piece, err := r.query(ctx, addr, q, 5*r.opt.ElectionTimeout)
 		if err != nil {
 			return err
 		}

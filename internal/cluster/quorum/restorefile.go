@@ -16,7 +16,7 @@ import (
 
 // restoreFile is beside the metadata's directory, and holds restored metadata while it replaces that directory. That takes
 // several steps, and the damaged files may have the last intact copy of some entries, so a start after a crash repeats all
-// steps from this file. It has a restoreHeader as a line of JSON, the snapshot, the batches behind it, and the CRC-32C of all that.
+// steps from this file. It has a restoreHeader as a line of JSON, the snapshot, the batches behind it, and a CRC-32C.
 const restoreFile = "quorum-restore"
 
 type restoreHeader struct {

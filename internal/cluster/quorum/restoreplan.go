@@ -151,7 +151,8 @@ func (p *restorePlan) resume(own *inventory, answers []*inventory, quorums [][]V
 		case len(t.silent) > 0 && (!led || !enough):
 			return nil, fmt.Errorf("the controllers %v have not answered; start them", t.silent)
 		case !enough && !p.covers(own):
-			return nil, fmt.Errorf("too few controllers have an intact log to tell whether changes after offset %d were committed", p.end.Index)
+			return nil, fmt.Errorf("too few controllers have an intact log to tell whether changes after offset %d were committed",
+				p.end.Index)
 		}
 	}
 
