@@ -516,7 +516,8 @@ func (c *cluster) check() error {
 			}
 			c.told[m.epoch] = hw
 			if before := slices.Max(c.told[:m.epoch+1]); n.state.CaughtUp() && hw < before {
-				return fmt.Errorf("KIP-207: the watermark of %d has caught up in epoch %d and is %d; an earlier leader's was %d", n.id, m.epoch, hw, before)
+				return fmt.Errorf("KIP-207: the watermark of %d has caught up in epoch %d and is %d; an earlier leader's was %d",
+					n.id, m.epoch, hw, before)
 			}
 		}
 	}

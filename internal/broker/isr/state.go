@@ -132,7 +132,7 @@ func (s *State) Handover() bool { return s.part.Handover }
 // Watermark returns the high watermark. Every in-sync replica has the log up to there.
 func (s *State) Watermark() int64 { return s.watermark }
 
-// CaughtUp reports whether the leader's high watermark has reached those of all earlier leaders. Until then, one of them may
+// CaughtUp reports whether the leader's high watermark has reached every earlier leader's. Until then, one of them may
 // have shown a later one to consumers (KIP-207). They were at most where this log ended at the election; see also Complete.
 func (s *State) CaughtUp() bool { return s.watermark >= s.shown }
 

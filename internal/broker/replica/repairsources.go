@@ -134,7 +134,8 @@ func (s *Set) ReadReplica(q *wire.ReadReplicaRequest) *wire.ReadReplicaResponse 
 		Batches:        e.Batches,
 	}
 	for _, t := range e.Aborted {
-		a.Aborted = append(a.Aborted, wire.ReadReplicaResponseAborted{ProducerId: t.Producer, FirstOffset: t.First, MarkerOffset: t.Marker})
+		txn := wire.ReadReplicaResponseAborted{ProducerId: t.Producer, FirstOffset: t.First, MarkerOffset: t.Marker}
+		a.Aborted = append(a.Aborted, txn)
 	}
 	return a
 }

@@ -52,7 +52,7 @@ type target struct {
 	protect    bool
 	colour     string
 	workers    []string // the profile's URLs of Connect
-	sqlServers []string // and those of SQL
+	sqlServers []string // and the SQL servers'
 	conn       *client.Config
 	properties map[string]string // what conn was made of
 	reached    atomic.Bool       // one of addrs has accepted a connection

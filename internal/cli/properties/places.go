@@ -20,7 +20,7 @@ type place struct {
 	host  string
 	port  int
 	names secure.Names // for its certificate
-	// ports has those of its other listeners, by their usual port.
+	// ports has its other listeners' ports, by their usual port.
 	ports map[int]int
 }
 

@@ -103,24 +103,31 @@ func TestCheckFailsWhereTheStartWould(t *testing.T) {
 	base := readNode(t, dir, 1)
 	const login = "klamm.services.sasl.mechanism=SCRAM-SHA-512 klamm.services.sasl.username=a klamm.services.sasl.password=b "
 
-	for lines, want := range map[string]string{
-		"klamm.services=scheduler": "the scheduler cannot start",
-		"klamm.services=rest klamm.rest.listeners=https://localhost:8082 klamm.rest.ssl.keystore.location=gone.pem": "gone.pem",
-		"klamm.services=console klamm.console.listeners=http://0.0.0.0:9092":                                        "has the port of",
-		"klamm.services=sql,rest klamm.rest.listeners=http://localhost:8088 " + login:                               "has the port of",
-		"klamm.services=sql klamm.services.sasl.mechansim=PLAIN":                                                    "did you mean",
-		"klamm.services=sql klamm.services.listeners=https://localhost:1":                                           "share only",
-		"ssl.keystore.location=gone.pem":                                                                            "gone.pem",
-		"listener.name.admin.ssl.keystore.location=gone.pem":                                                        "gone.pem",
-		"confluent.schema.registry.url=ftp://registry.example":                                                      "schema registry is invalid",
-		"log.dirs=" + filepath.Join(dir, "ca.key", "data"):                                                          "is a file or below one",
-		"klamm.services=sql " + login + "klamm.sql.sasl.mechanism=PLAIN":                                            "the listener has only",
-		"klamm.first.roles=ann=boss":                                                                                "is not a role",
-		"klamm.first.roles=ann=consumer":                                                                            "needs resources",
+	for _, test := range []struct{ lines, want string }{
+		{"klamm.services=scheduler", "the scheduler cannot start"},
+		{
+			"klamm.services=rest klamm.rest.listeners=https://localhost:8082 klamm.rest.ssl.keystore.location=gone.pem",
+			"gone.pem",
+		},
+		{"klamm.services=console klamm.console.listeners=http://0.0.0.0:9092", "has the port of"},
+		{"klamm.services=sql,rest klamm.rest.listeners=http://localhost:8088 " + login, "has the port of"},
+		{"klamm.services=sql klamm.services.sasl.mechansim=PLAIN", "did you mean"},
+		{"klamm.services=sql klamm.services.listeners=https://localhost:1", "share only"},
+		{"ssl.keystore.location=gone.pem", "gone.pem"},
+		{"listener.name.admin.ssl.keystore.location=gone.pem", "gone.pem"},
+		{"confluent.schema.registry.url=ftp://registry.example", "schema registry is invalid"},
+		{"log.dirs=" + filepath.Join(dir, "ca.key", "data"), "is a file or below one"},
+		{"klamm.services=sql " + login + "klamm.sql.sasl.mechanism=PLAIN", "the listener has only"},
+		{"klamm.first.roles=ann=boss", "is not a role"},
+		{"klamm.first.roles=ann=consumer", "needs resources"},
 
 		// One login and the node's certificate serve all.
-		"klamm.services=registry,connect,sql,scheduler,mirror,console,rest klamm.rest.listeners=https://localhost:8082 " + login: "",
+		{
+			"klamm.services=registry,connect,sql,scheduler,mirror,console,rest klamm.rest.listeners=https://localhost:8082 " + login,
+			"",
+		},
 	} {
+		lines, want := test.lines, test.want
 		exit, out := runCheck(t, nil, file(t, append([]string{base}, strings.Fields(lines)...)...))
 		if (exit == 0) != (want == "") || !strings.Contains(out, want) {
 			t.Errorf("%s: exit %d: %s", lines, exit, out)

@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-// plannedPorts stands in for the network while a configuration is checked. It knows only the addresses of that configuration.
+// plannedPorts replaces the network while a configuration is checked. It knows only the addresses of that configuration.
 type plannedPorts struct{ taken []netip.AddrPort }
 
 // listen is like net.Listen. Its listener accepts nothing, and needs no Close.

@@ -23,7 +23,7 @@ type Deletion struct {
 	User
 	// ACLs are all that name the user, so that a later user of that name inherits none.
 	ACLs []acl.Entry
-	// Quotas remove those of the user, with or without a client id. A team keeps its own.
+	// Quotas remove the user's quotas, with or without a client id. A team keeps its own.
 	Quotas []quotas.Change
 	// QuotasHidden says that the client may not list quotas, so that any stay. That keeps nobody from deleting a user.
 	QuotasHidden bool

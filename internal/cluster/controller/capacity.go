@@ -28,7 +28,7 @@ const (
 // A node that has not reported its memory has no limit. Only growth is refused, so a cluster that is over a limit keeps working.
 type capacity struct {
 	img     *metadata.Image
-	entries int // topics and partitions, including those of this decision
+	entries int // topics and partitions, including what this decision adds
 
 	smallest   int32 // the node with the least memory
 	maxEntries int   // by its memory
@@ -140,7 +140,7 @@ func (c *capacity) checkReplicas(topic string, broker int32, n int) error {
 		topic, broker, replicas, c.img.Memory(broker)>>20, limit)
 }
 
-// replicasOn returns how many replicas a broker has, including those of this decision.
+// replicasOn returns how many replicas a broker has, including what this decision adds.
 func (c *capacity) replicasOn(broker int32) int {
 	if c.held == nil {
 		c.held = map[int32]int{}

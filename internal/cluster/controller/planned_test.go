@@ -138,7 +138,11 @@ func TestMovesSayWhy(t *testing.T) {
 		"the broker is stopping":                       {func(s *scenario) { s.heartbeat(1, false, true) }, 2},
 		"the log directory does not answer":            {func(s *scenario) { s.disk(1, true, true) }, 2},
 		"the log directory is full or does not answer": {func(s *scenario) { s.disk(1, false, true) }, 2},
-		"reassignment":                                 {func(s *scenario) { s.move(2); s.checked(2); s.report(1, wire.ReplicaDrained, 0) }, 2},
+		"reassignment": {func(s *scenario) {
+			s.move(2)
+			s.checked(2)
+			s.report(1, wire.ReplicaDrained, 0)
+		}, 2},
 		"preferred leader election": {func(s *scenario) {
 			s.move(2, 1)
 			s.elect(ElectPreferred)

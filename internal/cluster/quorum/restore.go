@@ -41,7 +41,7 @@ type restoredLog struct {
 	base, end entryID
 	snapshot  []byte
 	batches   []byte
-	lists     []voterList // that of the snapshot, and those in the batches
+	lists     []voterList // from the snapshot and the batches
 }
 
 // voterList is the voters from an index on.
@@ -287,7 +287,7 @@ func (l *restoredLog) quorums(commit uint64) (quorums [][]Voter) {
 	return quorums
 }
 
-// restore replaces the damaged metadata with that of the other nodes, and starts raft on it. It returns the context's error if
+// restore replaces the damaged metadata with the other nodes' copy, and starts raft on it. It returns the context's error if
 // that ends first, and nothing was changed then.
 func (v *voter) restore(ctx context.Context, damage *refusal) error {
 	own := v.server.damaged.Load()

@@ -26,7 +26,8 @@ func (n *node) recover(t *testing.T) *Survivor {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := OpenSurvivor(Options{NodeID: n.id, Directory: n.directory, ClusterID: "cluster", FS: n.fs, Path: path.Join(n.dir, "__cluster_metadata-0"), Log: l, Keys: n.q.opt.Keys})
+	s, err := OpenSurvivor(Options{NodeID: n.id, Directory: n.directory, ClusterID: "cluster", FS: n.fs,
+		Path: path.Join(n.dir, "__cluster_metadata-0"), Log: l, Keys: n.q.opt.Keys})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 // HomeRegistry is the schema registry of a worker's own cluster. Converters use it unless they name another, and then need no
 // login or certificate of their own. The zero value stands for none.
 type HomeRegistry struct {
-	// URLs are those of all its instances. The worker's login goes to no other.
+	// URLs has all its instances. The worker's login goes to no other.
 	URLs []string
 	// Connection returns how the worker reaches it.
 	Connection func() (registryclient.Options, error)

@@ -193,7 +193,7 @@ func (c *cleaning) wrote(n int64) error {
 	return c.throttle(n)
 }
 
-// cleanedCopy is a segmentCopy that writes nothing for as long as its batches are those of one segment.
+// cleanedCopy is a segmentCopy that writes nothing for as long as its batches equal one segment's.
 type cleanedCopy struct {
 	*segmentCopy
 	c *cleaning

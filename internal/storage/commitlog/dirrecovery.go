@@ -82,7 +82,7 @@ func (d *Dir) listPartitions() (ids []ID, err error) {
 // lack of file descriptors or of space ends the start, because it says nothing about the log.
 type dirRecovery struct {
 	d *Dir
-	// entries are those of the last process's write-ahead log, by the directory of their partition.
+	// entries come from the last process's write-ahead log, by the directory of their partition.
 	entries map[string][]walbinding.Entry
 	// rewrite says that an fsync has failed, so the page cache may have bytes that no fsync would write.
 	rewrite bool

@@ -105,7 +105,7 @@ func (d *Dir) stop() error {
 	return nil
 }
 
-// behind returns those of the sealed logs that need a checkpoint before the directory stops.
+// behind returns the sealed logs that need a checkpoint before the directory stops.
 func (d *Dir) behind(logs []*Log) (stale []*Log) {
 	for _, l := range logs {
 		l.mu.Lock()

@@ -69,7 +69,7 @@ func checkOwner(f disk.FS, dir string, o *DirOptions) error {
 	return nil
 }
 
-// newDir returns a locked directory with those of its parts that change nothing on the disk. start adds the others.
+// newDir returns a locked directory with the parts that change nothing on the disk. start adds the others.
 func newDir(f disk.FS, dir string, o DirOptions, meta Meta, lock disk.Unlocker) (*Dir, error) {
 	f, err := caseSensitive(f, dir)
 	if err != nil {

@@ -26,7 +26,7 @@ type logJournal struct {
 	journaled atomic.Pointer[unitBase]
 
 	mu *sync.Mutex // the log's; guards the next fields
-	// base is that of the last capture, which may not be written yet. It is nil if the next checkpoint cannot amend it.
+	// base comes from the last capture, which may not be written yet. It is nil if the next checkpoint cannot amend it.
 	base *unitBase
 	// amended says that an older release would have to read segments to complete the last unit.
 	amended bool
@@ -42,7 +42,7 @@ type logJournal struct {
 	hwKept, hwMoved bool
 }
 
-// adopt notes that the log's state is that of a unit in the journal, before anybody else can use the log.
+// adopt notes that the log's state comes from a unit in the journal, before anybody else can use the log.
 func (lj *logJournal) adopt(u *journal.Unit) {
 	if u.BasePoint < 0 {
 		return

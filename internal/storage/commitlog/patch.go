@@ -27,7 +27,7 @@ type patch struct {
 	epochs leaderepoch.History
 	own    Progress
 
-	// exact says that epochs has the epoch of each batch in the range. Otherwise it only has those of its neighbors.
+	// exact says that epochs has the epoch of each batch in the range. Otherwise it only has the neighbors' epochs.
 	exact bool
 	// last says that no batch follows the range. So no later epoch will reveal it if the log has diverged before it.
 	last bool
@@ -46,8 +46,8 @@ type piece struct {
 	foreign *Progress
 }
 
-// fetch returns the piece that begins at an offset, from the first source that has a fitting one. epoch is that of the batch
-// before it.
+// fetch returns the piece that begins at an offset, from the first source that has a fitting one. The batch before it
+// has that epoch.
 func (p *patch) fetch(ctx context.Context, sources []Source, offset int64, epoch int32) (piece, error) {
 	reason := ErrNoCopy
 	for _, source := range sources {

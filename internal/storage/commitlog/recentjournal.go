@@ -89,7 +89,7 @@ func (d *Dir) readUnread(ctx context.Context) {
 func (ss *segmentStore) check(ctx context.Context, u unread) {
 	f, err := ss.d.fs.Open(ss.path(u.s.LogName()))
 	if err != nil {
-		return // deleted since, or whoever needs it will say what is wrong
+		return // deleted since, or its next reader reports the error
 	}
 	h := newHandle(f)
 	defer h.release()

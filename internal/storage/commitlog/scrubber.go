@@ -41,7 +41,7 @@ type Scrubber struct {
 	mu sync.Mutex // guards what follows, and is never held across I/O
 	// state is what scrubFile has, or is about to have.
 	state scrubState
-	// opened stands in for state.Checked until a pass has ended.
+	// opened is when the process opened the directory.
 	opened time.Time
 	// requested says that Start was called, and that its pass has yet to begin. hurried says that this pass is under way.
 	requested, hurried bool

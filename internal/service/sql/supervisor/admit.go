@@ -11,7 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/engine"
 )
 
-// admit is engine.Options.CheckOwner. A query needs the rights of its owner and those of the server, which does the work.
+// admit is engine.Options.CheckOwner. A query needs its owner's rights, and the server's, because that does the work.
 func (s *Supervisor) admit(ctx context.Context, q *catalog.Query) error {
 	if err := s.CheckOwner(ctx, q); err != nil {
 		return err

@@ -179,7 +179,7 @@ func (j *file) bloated() bool {
 // compact replaces the file by one with only the newest units.
 func (j *file) compact() error { return j.rewrite(j.f, j.units) }
 
-// replace replaces the file by one with only these units, which are like those of note.
+// replace replaces the file by one with only these units, which are given as for note.
 func (j *file) replace(frames []byte, units map[string]unitRef) error {
 	return j.rewrite(bytes.NewReader(frames), units)
 }

@@ -35,7 +35,7 @@ type Journal struct {
 
 	// mu guards file, and is held across its fsyncs. Reads need it too, because a compaction closes the file.
 	mu sync.Mutex
-	// file is durable up to its end. Until Recovered, its boot is that of the process that wrote the logs.
+	// file is durable up to its end. Until Recovered, it names the boot in which the logs were written.
 	file file
 }
 
@@ -271,7 +271,7 @@ func (j *Journal) resume(last loaded) (err error) {
 	return f.append(f.appendOpen(nil))
 }
 
-// note writes a group. Any error except that of a full disk stops the directory. mu is held.
+// note writes a group. Any error except a full disk stops the directory. mu is held.
 func (j *Journal) note(frames []byte, refs map[string]unitRef) error {
 	err := j.file.note(frames, refs)
 	if errors.Is(err, disk.ErrFull) && j.opt.MakeRoom(err) {

@@ -15,7 +15,7 @@ type Unit struct {
 	ID layout.ID
 	// Start is the first offset that can be read. It is at most Point.
 	Start int64
-	// HighWatermark may be behind that of the log.
+	// HighWatermark may be behind the log's.
 	HighWatermark int64
 	// Point is the recovery point: the log's end at that moment. In the Journal, everything below it is durable.
 	Point int64

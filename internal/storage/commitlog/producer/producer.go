@@ -34,7 +34,7 @@ type Producer struct {
 	LastMarker  int64
 	Coordinator int32
 
-	// leaderEpoch is that of the last batch. It is not stored.
+	// leaderEpoch is the last batch's. It is not stored.
 	leaderEpoch int32
 
 	// Epoch is the greatest one so far, or the last one for a mirrored producer. All remembered batches have it.

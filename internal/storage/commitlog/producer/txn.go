@@ -22,13 +22,13 @@ func (g Guard) holds(marker int64) bool { return g == 0 || g == guard(marker) }
 
 // Ended is a transaction that was committed or aborted.
 type Ended struct {
-	// Start is the offset of its first record, and Marker that of its marker.
+	// Start and Marker are the offsets of its first record and its marker.
 	Start, Marker int64
 }
 
 // Aborted is an aborted transaction.
 type Aborted struct {
-	// Producer is the producer's id, Start the offset of the first record, and Marker that of the marker.
+	// Producer is the producer's id. Start and Marker are the offsets of the first record and the marker.
 	Producer, Start, Marker int64
 	// Stable is an offset before which no transaction began that ended later.
 	Stable int64

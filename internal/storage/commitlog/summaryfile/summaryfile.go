@@ -68,7 +68,7 @@ type Snapshot struct {
 	Producers []producer.Producer
 	Idle      []producer.IdleRef
 
-	// HighWatermark is that of the log at the time, and Ended the transactions whose markers were at or above it.
+	// HighWatermark is the log's at the time. Ended has the transactions whose markers were at or above it.
 	HighWatermark int64
 	Ended         []producer.Ended
 }

@@ -93,7 +93,7 @@ type Binding struct {
 	previous *wal.Old
 	// commits is open only while the log is in home.
 	commits commitSlots
-	// lock is that of home, or nil.
+	// lock locks home, or nil.
 	lock disk.Unlocker
 }
 

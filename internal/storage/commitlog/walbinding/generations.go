@@ -19,7 +19,7 @@ type deletedLog struct {
 	last uint64 // the last commit with its entries
 }
 
-// NoteDeleted notes the generation of a log that is being deleted. name is that of its directory.
+// NoteDeleted notes the generation of a log that is being deleted. name is its directory's.
 func (b *Binding) NoteDeleted(name string, place *wal.Place, gen uint32) {
 	last := b.log.Last(place)
 	if last == 0 || b.opt.Bugs.KeepGone {

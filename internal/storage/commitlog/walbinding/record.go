@@ -10,7 +10,7 @@ import (
 type Record struct {
 	// Dir is Options.VolumeDir when the log was created. It is empty if ID is.
 	Dir string
-	// ID is that of the log that the next start needs, or "".
+	// ID identifies the log that the next start needs, or is "".
 	ID string
 	// Lost is the id of a log that a start has done without, until Binding.ForgetLost.
 	Lost string
