@@ -50,7 +50,7 @@ func (p *facts) damageCauses() (list []Cause) {
 		case d.Lost && named[d.From]:
 		case d.Lost:
 			named[d.From] = true
-			list = append(list, d.lost())
+			list = append(list, p.lost(d))
 		case d.Problem != "":
 			why := fmt.Sprintf("%s damaged on broker %d, and its repair has to wait: %s.", d.offsets(), d.broker, d.Problem)
 			list = append(list, Cause{State: Stuck, Why: why, Try: "klamm cluster health"})
@@ -74,7 +74,7 @@ func (d damagedPlace) offsets() string {
 }
 
 // lost says how to go on without records of which no copy is left.
-func (d damagedPlace) lost() Cause {
+func (p *facts) lost(d damagedPlace) Cause {
 	accept := fmt.Sprintf("klamm topic alter %s --set unclean.leader.election.enable=true", d.Topic)
 	k := Cause{State: Stuck, Why: d.offsets() + " damaged, and no replica has an intact copy."}
 
@@ -86,8 +86,10 @@ func (d damagedPlace) lost() Cause {
 
 	k.Why += " Readers get an error there. The records before and after can be read."
 	k.Try = fmt.Sprintf("to get them from a backup: klamm topic restore %[1]s --at TIME --as NAME; "+
-		"to read on without them: klamm group seek GROUP --to %[1]s:%[2]d=%[3]d; "+
-		"to drop them and all before: klamm topic trim %[1]s --partition %[2]d:%[3]d", d.Topic, d.Partition, d.To)
+		"to read on without them: klamm group seek GROUP --to %[1]s:%[2]d=%[3]d", d.Topic, d.Partition, d.To)
+	if p.trimmable {
+		k.Try += fmt.Sprintf("; to drop them and all before: klamm topic trim %s --partition %d:%d", d.Topic, d.Partition, d.To)
+	}
 	if d.RefusesWrites {
 		k.Why += " Writes are refused, because these records may have been acknowledged."
 		k.Try += "; to write again: " + accept

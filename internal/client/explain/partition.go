@@ -29,7 +29,9 @@ type facts struct {
 	sizes  map[int32]int64
 	open   []txns.Open
 	damage []damagedPlace
-	voters health.Quorum // known only if replicas are out of sync or without a leader
+	// trimmable says that its cleanup policy allows deleting the oldest records.
+	trimmable bool
+	voters    health.Quorum // known only if replicas are out of sync or without a leader
 
 	tiered    bool    // known only without a leader
 	storeless []int32 // replicas of a tiered partition whose brokers have no store
@@ -59,7 +61,7 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 	configs := settings.Describe(ctx, e.cl, settings.Query{
 		Kind:  kmsg.ConfigResourceTypeTopic,
 		Names: names,
-		Keys:  []string{"min.insync.replicas"},
+		Keys:  []string{"min.insync.replicas", "cleanup.policy"},
 	})
 	// A partition without a leader has no offsets. The others are shown all the same.
 	some, cancel := context.WithTimeout(ctx, patience)
@@ -78,6 +80,7 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 		if n, ok := configs[d.Topic].Int("min.insync.replicas"); ok {
 			p.minISR = int(n)
 		}
+		p.trimmable = strings.Contains(configs[d.Topic].Value("cleanup.policy"), "delete")
 		if o, ok := ends.Lookup(d.Topic, d.Partition); ok && o.Err == nil {
 			p.end = o.Offset
 		}
