@@ -312,6 +312,7 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 		}
 	}
 	w := r.dir.d.walk(f, s.size, max(s.Base, r.state.end), end, 1<<20)
+	w.facts.uncleaned = file.Until == 0
 	defer w.close()
 	defer func() { r.dir.d.metrics.recovered.Add(float64(w.pos - from)) }()
 	ends := next
@@ -326,7 +327,10 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 			break
 		}
 		if err == nil {
-			err = r.fits(b, epoch, w, ends)
+			err = r.fits(b, epoch, w, ends, files[1:])
+		}
+		if err == nil && file.Until > 0 && b.NextOffset() > file.Until { // a gap before it would pass for a cleaner's
+			err = outOfOrder(b, w.off)
 		}
 		if err == nil && w.pos < knownSize { // the last batch of a segment has no neighbor that could contradict it
 			err = r.knownFacts.allow(b)
@@ -387,7 +391,7 @@ func (r *recovery) knownSize(s *segment) int64 {
 // missing notes that the records from the log's end up to offset to are missing. The log
 // continues there.
 func (r *recovery) missing(to int64, reason error) {
-	d := &Damage{From: r.state.end, To: to, reason: reason, tail: true}
+	d := &Damage{From: r.state.end, To: to, Path: r.dir.path(missingName(r.state.end)), reason: reason, tail: true}
 	if i := slices.IndexFunc(r.known, func(s layout.Segment) bool { return r.state.end <= s.Base && s.Base < to }); i >= 0 {
 		d.Path = r.dir.path(r.known[i].LogName())
 	} else if n := len(r.state.segs); n > 0 {
@@ -512,7 +516,7 @@ func changed(f disk.File, pos, offset int64, size, zeros int) (bool, error) {
 
 // fits returns what is wrong with the batch at the walker's position. The CRC does not cover the
 // offset and the epoch, so they are compared with the batches around it.
-func (r *recovery) fits(b record.Batch, epoch int32, w *walker, ends int64) error {
+func (r *recovery) fits(b record.Batch, epoch int32, w *walker, ends int64, later []segmentFile) error {
 	if !r.dir.d.hooks.noCRC {
 		if err := b.Check(); err != nil {
 			return err
@@ -521,10 +525,11 @@ func (r *recovery) fits(b record.Batch, epoch int32, w *walker, ends int64) erro
 	e := b.LeaderEpoch()
 	ok := e >= epoch
 	if e > epoch {
-		v := w.behind(b)
-		defer v.close()
-		c, err := v.header()
-		ok = err != nil || c.LeaderEpoch() >= e || c.LeaderEpoch() < epoch // in the last case, c is wrong
+		next, found, err := r.epochAfter(b, w, later)
+		if err != nil {
+			return err
+		}
+		ok = !found || next >= e || next < epoch // in the last case, the next batch is wrong
 	}
 	if !ok {
 		return fmt.Errorf("%w: leader epoch %d between batches of epoch %d", errBad, e, epoch)
@@ -536,6 +541,55 @@ func (r *recovery) fits(b record.Batch, epoch int32, w *walker, ends int64) erro
 	}
 
 	return w.follows(b, ends)
+}
+
+// epochAfter returns the leader epoch of the first batch after b, which may follow damage or be in a later file. If nothing
+// contradicted a raised epoch, all later batches would count as damaged instead, and no replica's batches would fit there.
+func (r *recovery) epochAfter(b record.Batch, w *walker, later []segmentFile) (epoch int32, found bool, err error) {
+	v := w.behind(b)
+	defer v.close()
+	v.off = w.off
+	epoch, found, err = v.nextEpoch()
+
+	for ; len(later) > 0 && !found && err == nil; later = later[1:] {
+		epoch, found, err = r.firstEpoch(later[0])
+	}
+	return epoch, found, err
+}
+
+// firstEpoch returns the leader epoch of a file's first batch.
+func (r *recovery) firstEpoch(file segmentFile) (epoch int32, found bool, err error) {
+	f, err := r.dir.d.fs.Open(r.dir.path(file.LogName()))
+	if err != nil {
+		return 0, false, err
+	}
+	defer f.Close()
+
+	w := r.dir.d.walk(f, 0, file.Base, file.size, record.HeaderSize)
+	defer w.close()
+	return w.nextEpoch()
+}
+
+// nextEpoch returns the leader epoch of the batch at the walker's position, or of the first one after damage there.
+func (w *walker) nextEpoch() (epoch int32, found bool, err error) {
+	const reach = 1 << 20 // mostly this is prepared space, which a start has no time to search
+
+	b, err := w.header()
+	if isBad(err) {
+		w.end = min(w.end, w.pos+reach)
+		if found, err := w.seek(math.MaxInt64); !found {
+			return 0, false, err
+		}
+		b, err = w.header()
+	}
+
+	switch {
+	case err == io.EOF:
+		return 0, false, nil
+	case err != nil:
+		return 0, false, err
+	}
+	return b.LeaderEpoch(), true, nil
 }
 
 // putAside removes everything after the last good batch from the log, and keeps it in files whose

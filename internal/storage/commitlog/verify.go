@@ -18,6 +18,8 @@ type segmentFacts struct {
 	base, end int64
 	// lastEnd is the offset after the last batch of the walk, or -1 if that is unknown.
 	lastEnd int64
+	// uncleaned says that no cleaner has written the segment, so that a gap in it is unlikely.
+	uncleaned bool
 	// index may lack its first entries, or all of them.
 	index  []indexfile.Entry
 	epochs leaderepoch.History
@@ -34,7 +36,8 @@ func (ls *segmentState) facts(s *segment, stop int64) segmentFacts {
 	}
 
 	f := segmentFacts{base: s.Base, end: ls.segs.endOf(i, ls.end), lastEnd: -1, index: s.index, epochs: ls.eps}
-	if s.Until == 0 && stop == s.size { // a cleaner may have removed the last batches of its own segments
+	f.uncleaned = s.Until == 0
+	if f.uncleaned && stop == s.size { // a cleaner may have removed the last batches of its own segments
 		f.lastEnd = f.end
 	}
 	return f
@@ -55,8 +58,14 @@ func (f *segmentFacts) allow(b record.Batch) error {
 		return fmt.Errorf("%w: offset %d, and the segment ends at %d", errBad, b.LastOffset(), f.end)
 	}
 
-	if want := f.epochs.At(b.LastOffset()); want >= 0 && b.LeaderEpoch() != want {
-		return fmt.Errorf("%w: leader epoch %d, and %d was expected", errBad, b.LeaderEpoch(), want)
+	epoch, want := b.LeaderEpoch(), f.epochs.At(b.LastOffset())
+	if want >= 0 && epoch != want {
+		return fmt.Errorf("%w: leader epoch %d, and %d was expected", errBad, epoch, want)
+	}
+
+	// The history begins after a first batch that recovery has found damaged. A repair must not copy that one as intact.
+	if want < 0 && len(f.epochs) > 0 && (epoch < -1 || epoch > f.epochs[0].Epoch) {
+		return fmt.Errorf("%w: leader epoch %d before batches of epoch %d", errBad, epoch, f.epochs[0].Epoch)
 	}
 	return nil
 }

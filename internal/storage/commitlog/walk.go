@@ -273,6 +273,7 @@ func (w *walker) seek(most int64) (bool, error) {
 			}
 		}
 	}
+	doubt := w.facts.uncleaned
 	for w.pos++; w.end-w.pos >= record.HeaderSize; {
 		b, err := w.window(int(min(64<<10, w.end-w.pos)))
 		if err != nil {
@@ -289,7 +290,16 @@ func (w *walker) seek(most int64) (bool, error) {
 				// A record can contain a batch. One of the log is followed by another, or by
 				// nothing.
 				v.next(c)
-				if _, err = v.header(); err != nil && err != io.EOF {
+				var after record.Batch
+				after, err = v.header()
+				if err == nil && doubt && after.BaseOffset() > v.off {
+					// The damage may reach into this batch's base offset, which no earlier batch confirms. Its records
+					// would then take the place of lost ones. A copy of a compacted log has real gaps, so only one
+					// batch is given up for this.
+					doubt = false
+					continue
+				}
+				if err != nil && err != io.EOF {
 					var written int64
 					if written, err = v.written(); err == nil && written > v.pos {
 						err = errBad

@@ -1,0 +1,94 @@
+package commitlog
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+)
+
+// This file has damage that a start finds without the journal and the summaries, and that a repair then has to remove.
+
+// epochByte is the position of the highest byte of a batch's leader epoch.
+const epochByte = 12
+
+func TestAChangedEpochIsRepairedWithoutTheJournal(t *testing.T) {
+	for name, spoil := range map[string]func(a *agedLog, first SegmentInfo, batchBytes int64){
+		"in the log's first batch": func(a *agedLog, first SegmentInfo, _ int64) {
+			change(t, a.mem, first.Path, epochByte, flip(0))
+		},
+		"to a negative one in the log's first batch": func(a *agedLog, first SegmentInfo, _ int64) {
+			change(t, a.mem, first.Path, epochByte, flip(7))
+		},
+		"in a segment's last batch": func(a *agedLog, first SegmentInfo, batchBytes int64) {
+			change(t, a.mem, first.Path, first.Size-batchBytes+epochByte, flip(0))
+		},
+		"before other damage": func(a *agedLog, first SegmentInfo, batchBytes int64) {
+			const magicByte = 16
+			change(t, a.mem, first.Path, batchBytes+epochByte, flip(0))
+			change(t, a.mem, first.Path, 2*batchBytes+magicByte, flip(2))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			all, history := filledReplicas(t)
+			a := all[0]
+			spoil(a, a.l.Segments()[0], int64(len(history[0])))
+			a.restart(".summary", "klamm.journal", "klamm.recent")
+
+			for _, d := range a.l.Damage() {
+				must(t, a.l.Repair(t.Context(), d, []Source{sourceOf(all[1])}))
+			}
+			if !bytes.Equal(readAll(t, a.l), slices.Concat(history...)) {
+				t.Errorf("the log differs, and has the damage %v", a.l.Damage())
+			}
+		})
+	}
+}
+
+func TestALogWithoutItsFirstSegmentOpensAgain(t *testing.T) {
+	all, history := filledReplicas(t)
+	a := all[0]
+	a.restart(".summary", "klamm.journal", "klamm.recent", missingName(0))
+	a.checkpoint()
+	a.restart()
+
+	must(t, a.l.Repair(t.Context(), onlyDamage(t, a), []Source{sourceOf(all[1])}))
+	if !bytes.Equal(readAll(t, a.l), slices.Concat(history...)) {
+		t.Errorf("the log differs, and has the damage %v", a.l.Damage())
+	}
+}
+
+func TestARaisedOffsetAtTheEndOfARepairedSegmentIsNoGap(t *testing.T) {
+	all, history := filledReplicas(t)
+	a, sources := all[0], []Source{sourceOf(all[1])}
+	spoilBatch(t, a, 0)
+	must(t, a.l.Repair(t.Context(), onlyDamage(t, a), sources))
+
+	const offsetByte = 6
+	first := a.l.Segments()[0]
+	change(t, a.mem, first.Path, first.Size-int64(len(history[0]))+offsetByte, flip(7))
+	a.restart(".summary", "klamm.journal", "klamm.recent")
+
+	must(t, a.l.Repair(t.Context(), onlyDamage(t, a), sources))
+	if !bytes.Equal(readAll(t, a.l), slices.Concat(history...)) {
+		t.Errorf("the log differs, and has the damage %v", a.l.Damage())
+	}
+}
+
+func TestZerosThatReachIntoABaseOffsetDoNotMoveItsBatch(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		all, history := filledReplicas(t)
+		a := all[0]
+
+		const offsetBytes = 8
+		for pos := range int64(len(history[0]) + offsetBytes) {
+			change(t, a.mem, firstSegment, pos, func(byte) byte { return 0 })
+		}
+		if restart {
+			a.restart(".summary", "klamm.journal", "klamm.recent")
+		}
+
+		if d := onlyDamage(t, a); d.From != 0 || d.To != 2 {
+			t.Errorf("after a restart: %t: the damage is %v, want offsets 0 to 1", restart, d)
+		}
+	}
+}
