@@ -55,6 +55,8 @@ func (c *change) reason() string {
 		return "tiering is being turned off, and the broker lacks older records"
 	case c.diskHealth(b.ID) == diskAside:
 		return "the disk is far slower than its peers"
+	case c.damaged(b.ID):
+		return "the log is damaged"
 	case c.election == preferred:
 		return "preferred leader election"
 	case c.env.diskHealth(b, &c.Placement) == diskStalled:
