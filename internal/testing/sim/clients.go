@@ -219,14 +219,24 @@ func (l *load) group(ctx context.Context, process int) {
 			l.progress.note(offsetCommits, o.Start)
 		}
 		l.note(o)
-		o = history.Op{Process: process, F: "offsets", Type: history.OK, Start: l.now()}
-		if offset, err := l.committed(once, adm, name, 0); err == nil {
-			o.Committed = []history.GroupOffset{{Group: name, Key: l.key(0), Offset: offset}}
-			l.note(o)
-		}
+		_ = l.noteCommitted(once, adm, process)
 		cancel()
 		time.Sleep(time.Duration(r.IntN(2000)) * time.Millisecond)
 	}
+}
+
+// noteCommitted adds to the history what the group of a process has committed.
+func (l *load) noteCommitted(ctx context.Context, adm *kadm.Client, process int) error {
+	name := fmt.Sprintf("g%d", process)
+	o := history.Op{Process: process, F: "offsets", Type: history.OK, Start: l.now()}
+	offset, err := l.committed(ctx, adm, name, 0)
+	if err != nil {
+		return err
+	}
+
+	o.Committed = []history.GroupOffset{{Group: name, Key: l.key(0), Offset: offset}}
+	l.note(o)
+	return nil
 }
 
 // committed returns what a group has committed in a partition, or -1.

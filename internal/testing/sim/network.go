@@ -38,14 +38,14 @@ type Network struct {
 	mu        sync.Mutex // guards the fields below
 	rand      *rand.Rand
 	listeners map[string]*listener // by host:port
-	paths     map[path]trouble
+	paths     map[route]trouble
 	changed   chan struct{} // closed when paths or hosts change
 	hosts     map[string]*host
 	running   sync.WaitGroup
 }
 
-// path is one direction between two hosts.
-type path struct{ from, to string }
+// route is one direction between two hosts.
+type route struct{ from, to string }
 
 // trouble is what is wrong with a path.
 type trouble struct {
@@ -79,7 +79,7 @@ func (c *connection) end() {
 
 // NewNetwork returns a network without faults. Delays are random, by seed.
 func NewNetwork(seed uint64) *Network {
-	return &Network{rand: rand.New(rand.NewPCG(seed, 7)), listeners: map[string]*listener{}, paths: map[path]trouble{}, changed: make(chan struct{}), hosts: map[string]*host{}}
+	return &Network{rand: rand.New(rand.NewPCG(seed, 7)), listeners: map[string]*listener{}, paths: map[route]trouble{}, changed: make(chan struct{}), hosts: map[string]*host{}}
 }
 
 // Wait waits until all connections have ended.
@@ -140,7 +140,7 @@ func (n *Network) Traffic(name string) (sent int64, connections int) {
 func (n *Network) set(from, to string, t trouble) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.paths[path{from, to}] = t
+	n.paths[route{from, to}] = t
 	n.change()
 }
 
@@ -213,7 +213,7 @@ const resend = 200 * time.Millisecond
 func (n *Network) pass(ctx context.Context, from, to string, alive func() bool) bool {
 	for slept := false; ; {
 		n.mu.Lock()
-		ok, changed, t := alive(), n.changed, n.paths[path{from, to}]
+		ok, changed, t := alive(), n.changed, n.paths[route{from, to}]
 		stuck := t.cut || n.host(from).off || n.host(to).off
 		delay := 100*time.Microsecond + t.delay + time.Duration(n.rand.Int64N(int64(200*time.Microsecond+t.delay/2)))
 		for again := resend; t.loss > 0 && !slept && n.rand.Float64() < t.loss; again *= 2 {
@@ -234,7 +234,7 @@ func (n *Network) pass(ctx context.Context, from, to string, alive func() bool) 
 			return true
 		default:
 			time.Sleep(delay)
-			slept = true // but the path may have been cut meanwhile
+			slept = true // but the route may have been cut meanwhile
 		}
 	}
 }
