@@ -2,8 +2,11 @@ package commitlog
 
 import (
 	"bytes"
+	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 )
 
 // This file has damage that a start finds without the journal and the summaries, and that a repair then has to remove.
@@ -90,5 +93,47 @@ func TestZerosThatReachIntoABaseOffsetDoNotMoveItsBatch(t *testing.T) {
 		if d := onlyDamage(t, a); d.From != 0 || d.To != 2 {
 			t.Errorf("after a restart: %t: the damage is %v, want offsets 0 to 1", restart, d)
 		}
+	}
+}
+
+func TestACompactedLogGetsItsFirstSegmentFromAReplicaThatHasPurgedMore(t *testing.T) {
+	for name, behind := range map[string]bool{"within that segment": false, "after the log's end": true} {
+		t.Run(name, func(t *testing.T) {
+			all := newReplicas(t, rand.New(rand.NewPCG(1, 1)))[:2]
+			for _, a := range all {
+				a.o.Compact, a.o.DeleteRetentionMs, a.o.MaxMessageBytes = true, 1000, 1<<20
+				a.l.SetOptions(a.o)
+			}
+
+			deleteAndWrite := func(to []*agedLog) {
+				replicate(to, keyed(t, plain(), "deleted", []byte("x")), 1)
+				replicate(to, keyed(t, plain(), "deleted", nil), 1)
+				for i := range 100 {
+					replicate(to, keyed(t, plain(), fmt.Sprint("key", i), []byte("x")), 1)
+				}
+			}
+			a, source := all[0], all[1]
+			deleteAndWrite(all)
+			if behind {
+				deleteAndWrite(all[1:])
+			}
+
+			for range 2 { // the second cleaning purges the tombstones
+				for range 60 {
+					replicate(all[1:], keyed(t, plain(), "other", []byte("x")), 1)
+				}
+				source.now = source.now.Add(2 * time.Second)
+				cleanNow(source)
+			}
+
+			a.checkpoint()
+			a.restart(missingName(0))
+			must(t, a.l.Repair(t.Context(), onlyDamage(t, a), []Source{sourceOf(source)}))
+
+			a.l.SetHighWatermark(a.l.Bounds().End)
+			if _, back := latestValues(t, a.l)["deleted"]; back || a.l.Refusal() != nil {
+				t.Errorf("the deleted key is back: %t; the damage is %v", back, a.l.Damage())
+			}
+		})
 	}
 }

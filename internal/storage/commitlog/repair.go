@@ -126,19 +126,23 @@ func (r *repair) ofWholeLog(d *Damage) error {
 	}
 
 	until := max(d.To, r.own.Purged, first.Progress.Purged)
-	if until > r.state.end {
+	if until > r.state.end && !r.state.lacksState(r.state.start, r.state.end) {
 		return errCleanedDifferently // this replica has to catch up first
 	}
+
+	// A log that lacks state refuses appends, and so cannot catch up. All of it is replaced then, so that no older record is
+	// left whose tombstone the source has purged. It goes on like any copy that ends before a purge; see purge.go.
+	until = min(until, r.state.end)
 	if err := r.seal(until); err != nil {
 		return err
 	}
 
 	n := r.state.segs.search(until-1) + 1
-	if n == 0 || n == len(r.state.segs) {
+	if n == len(r.state.segs) {
 		return errCleanedDifferently
 	}
 	r.old = r.state.segs[:n:n]
-	r.from, r.to = min(r.old[0].Base, r.state.start), r.state.segs[n].Base
+	r.from, r.to = min(r.state.segs[0].Base, r.state.start), r.state.segs[n].Base
 
 	p := r.patchFor(r.from, r.to, 0)
 	p.whole = &first.Progress
