@@ -143,6 +143,15 @@ func TestMovesSayWhy(t *testing.T) {
 			s.checked(2)
 			s.report(1, wire.ReplicaDrained, 0)
 		}, 2},
+		"the log is damaged": {func(s *scenario) {
+			s.damage(1)
+			p, topic := s.partition(), s.img.Topic("t").ID
+			drained := wire.ReplicaReport{Topic: topic, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
+			drained.Status = wire.ReplicaDrained
+			q := wire.NewReplicaReports(1, s.img.Broker(1).Epoch, []wire.ReplicaReport{drained})
+			q.AddReplicaConditions([]wire.ReplicaCondition{{Topic: topic, Damaged: true}})
+			s.ask(q)
+		}, 2},
 		"preferred leader election": {func(s *scenario) {
 			s.move(2, 1)
 			s.elect(ElectPreferred)
