@@ -39,7 +39,8 @@ const (
 	// bulkyTopic has a segment that is large enough for an index file, and producers that become idle.
 	bulkyTopic   = "bulky"
 	offsetsTopic = "__consumer_offsets"
-	// damagedPartitions counts two of the load's topic, those of paid and copied, and one each of kept, bulkyTopic and both coordinators.
+	// damagedPartitions counts two of the load's topic, those of paid and copied, and one each of kept, bulkyTopic and
+	// both coordinators.
 	damagedPartitions = 2 + 2*paidParts + 4
 )
 
@@ -477,8 +478,10 @@ func TestDamagedFilesHeal(t *testing.T) {
 		r := newDamageRun(seed)
 		if problems := r.play(damageAtRandom); len(problems) > 0 {
 			dir, err := r.save()
-			t.Fatalf("%s\nafter these faults:\n%s\nthe logs are in %s (%v); again: make sim SEED=%d SIMFLAGS='-run DamagedFiles -damage.seeds=1'",
-				strings.Join(problems, "\n"), strings.Join(r.said, "\n"), dir, err, seed)
+			t.Errorf("%s\nafter these faults:\n%s", strings.Join(problems, "\n"), strings.Join(r.said, "\n"))
+			t.Logf("the history and the nodes' logs are in %s (%v)", dir, err)
+			t.Logf("the same seed again: make sim SEED=%d SIMFLAGS='-run DamagedFiles -damage.seeds=1'", seed)
+			return
 		}
 
 		mu.Lock()

@@ -97,7 +97,7 @@ func (in *injector) damage(m *Machine, when moment) (kind, what string, err erro
 	return "", "", nil
 }
 
-// kindOfFile names the purpose of a file. It is empty for meta.properties, without which a directory rightly belongs to no node.
+// kindOfFile names the purpose of a file. It is empty for meta.properties, without which a directory belongs to no node.
 func kindOfFile(file string) string {
 	_, segment := layout.ParseSegment(path.Base(file))
 	switch {
@@ -144,7 +144,8 @@ func (in *injector) invent(m *Machine, before []byte, siblings []string) injury 
 			from = in.rand.IntN(len(source) + 1)
 		}
 		n := copy(block, source[from:])
-		return injury{what: fmt.Sprintf("%d bytes at %d of %d replaced from %s at %d", n, at, len(before), other, from), content: after}
+		what := fmt.Sprintf("%d bytes at %d of %d replaced from %s at %d", n, at, len(before), other, from)
+		return injury{what: what, content: after}
 	case way == 4 && len(batches) > 0: // the fields that the CRC leaves out
 		at = min(len(after)-1, batches[in.rand.IntN(len(batches))].position+in.rand.IntN(unprotectedBytes))
 	}

@@ -43,9 +43,10 @@ func (rr *rereader) read(t kadm.TopicDetail, partition, broker int32, from int64
 		asked := kmsg.NewFetchRequestTopicPartition()
 		asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = partition, from, 1<<20
 
+		topic := kmsg.FetchRequestTopic{Topic: t.Topic, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{asked}}
 		request := kmsg.NewPtrFetchRequest()
 		request.MaxBytes = 1 << 20
-		request.Topics = []kmsg.FetchRequestTopic{{Topic: t.Topic, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
+		request.Topics = []kmsg.FetchRequestTopic{topic}
 
 		response, err := request.RequestWith(ctx, rr.cl.Broker(int(broker)))
 		if err != nil || len(response.Topics) == 0 {
