@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/klamm/klamm/internal/protocol/record"
 )
 
 // This file has damage that a start finds without the journal and the summaries, and that a repair then has to remove.
@@ -135,5 +137,29 @@ func TestACompactedLogGetsItsFirstSegmentFromAReplicaThatHasPurgedMore(t *testin
 				t.Errorf("the deleted key is back: %t; the damage is %v", back, a.l.Damage())
 			}
 		})
+	}
+}
+
+func TestARepairKeepsTheOutcomeOfAMarkerThatIsStillDamaged(t *testing.T) {
+	all, _ := filledReplicas(t)
+	a, sources := all[0], []Source{sourceOf(all[1])}
+	first := replicate(all, keyed(t, inTransaction(1, 0, 0), "committed", []byte("x")), 1).BaseOffset()
+	replicate(all, markerOf(t, 1, 0, record.ControlCommit), 1)
+	replicate(all, keyed(t, inTransaction(1, 0, 1), "aborted", []byte("x")), 1)
+	replicate(all, markerOf(t, 1, 0, record.ControlAbort), 1)
+	a.checkpoint()
+
+	spoilBatch(t, a, 0)
+	spoilBatch(t, a, first+1)
+	must(t, a.d.scrubber.Check(t.Context(), a.l))
+	a.l.store.replaySkipped = true // as after the loss of an idle file
+
+	for _, d := range a.l.Damage() {
+		must(t, a.l.Repair(t.Context(), d, sources))
+
+		aborted, err := a.l.Txns().Aborted(first, first+4)
+		if want := []AbortedTxn{{Producer: 1, First: first + 2}}; err != nil || !slices.Equal(aborted, want) {
+			t.Fatalf("after the repair at offset %d, %v are aborted, want %v (%v)", d.From, aborted, want, err)
+		}
 	}
 }

@@ -18,7 +18,7 @@ func (r *repair) commit() error {
 	aborted, abortedErr := l.txns.abortedBetween(with.Base, with.Until, iosched.Bulk)
 
 	var replayed *replay
-	if r.state.lacksState(with.Base, with.Until) || r.state.replaySkipped {
+	if r.state.lacksState(with.Base, with.Until) || r.state.replaySkipped && r.isLast() {
 		var err error
 		if replayed, err = r.replay(); err != nil {
 			return err
@@ -67,6 +67,15 @@ func (r *repair) commit() error {
 	l.d.checkpoints.request(l) // until then, a start after a crash has to read the log from here on
 	l.logger().Info("a damaged segment was repaired", "event", "segment_repaired", "from_offset", with.Base, "to_offset", with.Until)
 	return nil
+}
+
+// isLast reports whether the new segment repairs all known damage. A replay before that would pass over a damaged marker, and
+// replace the right outcome of its transaction by that of the producer's next one.
+func (r *repair) isLast() bool {
+	with := r.out.with
+	return !slices.ContainsFunc(r.log.Damage(), func(d *Damage) bool {
+		return d.From < d.To && (d.From < with.Base || d.To > with.Until)
+	})
 }
 
 // appended returns the time of the new segment's last append. Retention counts from there, so a repair does not prolong it.

@@ -56,8 +56,9 @@ func (s *segment) summaryFile() string {
 
 // summarizable reports whether a segment that ends at offset end may have a summary. After damage that recovery has found, the
 // state lacks the damaged batches, and the log has to refuse appends. A summary would hide both from the next recovery.
+// After a replay that has passed over damage, a summary would keep a wrong state beyond the repair.
 func (ls *segmentState) summarizable(end int64) bool {
-	return !slices.ContainsFunc(ls.damage, func(d *Damage) bool { return d.tail && d.From < end })
+	return !slices.ContainsFunc(ls.damage, func(d *Damage) bool { return (d.tail || ls.replaySkipped) && d.From < end })
 }
 
 // summaryOf returns the head of a summary for a segment that ends at offset end.
