@@ -163,3 +163,16 @@ func TestARepairKeepsTheOutcomeOfAMarkerThatIsStillDamaged(t *testing.T) {
 		}
 	}
 }
+
+func TestALoweredOffsetDoesNotTakeThePlaceOfADamagedBatch(t *testing.T) {
+	all, history := filledReplicas(t)
+	a := all[0]
+
+	const lastOffsetByte = 7
+	spoilBatch(t, a, 0)
+	change(t, a.mem, firstSegment, int64(len(history[0])+lastOffsetByte), flip(0))
+
+	if d := onlyDamage(t, a); d.From != 0 || d.To != 2 {
+		t.Errorf("the damage is %v, want offsets 0 to 1", d)
+	}
+}

@@ -265,10 +265,12 @@ func (w *walker) seek(most int64) (bool, error) {
 			return false, err
 		}
 		if size, err := record.Peek(h); err == nil { // the length is right if a batch follows it
-			if _, err := whole(w.pos + int64(size)); err == nil {
+			c, err := whole(w.pos + int64(size))
+			if err == nil && !(w.facts.uncleaned && v.gapAfter(c)) { // the search below doubts such a batch
 				w.pos = v.pos
 				return true, nil
-			} else if !isBad(err) && err != io.EOF {
+			}
+			if err != nil && !isBad(err) && err != io.EOF {
 				return false, err
 			}
 		}
@@ -318,6 +320,15 @@ func (w *walker) seek(most int64) (bool, error) {
 	}
 	w.pos = w.end
 	return false, nil
+}
+
+// gapAfter reports whether offsets are missing between the batch b at the current position and the next one.
+func (w *walker) gapAfter(b record.Batch) bool {
+	v := w.behind(b)
+	defer v.close()
+
+	next, err := v.header()
+	return err == nil && next.BaseOffset() > b.NextOffset()
 }
 
 // written returns the position after the last byte that is not zero. Prepared space reads as zeros.
