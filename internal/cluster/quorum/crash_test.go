@@ -222,6 +222,30 @@ func TestDamageOnTheLeadersDiskIsReplacedFromMemory(t *testing.T) {
 	}
 }
 
+func TestDamageThatAScrubFindsIsReplacedFromMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.short()
+		c.start(1, 2, 3)
+		c.ask(register(1))
+		c.topics("t", 10)
+		c.same(1, 2, 3)
+
+		n := c.nodes[2]
+		files{t, n.fs}.change(firstSegment, 900, 0x10)
+		log := n.q.opt.Log.(*commitLog)
+		if err := log.dir.Scrubber().Check(t.Context(), log.log.Load()); err != nil || len(log.Damage()) == 0 {
+			t.Fatalf("the scrub finds nothing: %v", err)
+		}
+
+		time.Sleep(time.Minute)
+		if damage := log.Damage(); len(damage) > 0 {
+			t.Errorf("the log is still damaged: %v", damage)
+		}
+		c.stop(1, 2, 3)
+	})
+}
+
 func damageOnLeader(t *testing.T, inSnapshot bool, at int, observer bool) {
 	c := newCluster(t, 3)
 	c.add(4).watch = true

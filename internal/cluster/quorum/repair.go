@@ -30,6 +30,10 @@ func (l *raftLog) report(d damage) {
 
 // skipDamage drops the log up to a snapshot that covers its damaged entries, and asks for such a snapshot if there is none.
 func (l *raftLog) skipDamage() error {
+	for _, d := range l.log.Damage() { // a scrub may have found it
+		l.report(damage{index: uint64(max(d.From, d.To-1)), err: d})
+	}
+
 	if l.damaged < l.first {
 		return nil
 	}
