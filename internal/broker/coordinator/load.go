@@ -91,6 +91,7 @@ type loader[M hosted] struct {
 	offset  int64 // the next to read
 	records int
 	bytes   int64
+	skipped bool // lost records were left out
 	// restored is nil unless the log comes from a restore point.
 	restored *points.Restored
 }
@@ -102,6 +103,7 @@ func (l *loader[M]) run(ctx context.Context) (err error) {
 	}
 	s := l.s
 	s.m, s.rand, s.end, s.written = l.m, newRand(), l.offset, l.bytes
+	s.snapshot.due = l.skipped // the damage would keep the log from being compacted or copied, until its start moves past it
 	now := s.c.cfg.Now()
 	out, err := s.m.Loaded(machine.Env{Now: now, Rand: s.rand, Image: s.c.image.Load(), Epoch: s.epoch})
 	if err == nil {
@@ -156,7 +158,7 @@ func (l *loader[M]) skip(lost *lostRecords) {
 	if m, ok := any(l.m).(interface{ SkipLost(records int64) }); ok {
 		m.SkipLost(lost.next - l.offset)
 	}
-	l.offset = lost.next
+	l.offset, l.skipped = lost.next, true
 }
 
 func (l *loader[M]) take(batches []byte) error {

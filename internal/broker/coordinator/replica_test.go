@@ -161,5 +161,22 @@ func TestDamageOnDiskCostsOneCommitOnceTheLossIsAccepted(t *testing.T) {
 				t.Errorf("partition %d: %d is committed, want %d", i, got, want)
 			}
 		}
+
+		// The snapshot is replicated before the first commit is answered, and the start moves before the second one is taken.
+		c.call("g", commit("g", "t", 10, 10))
+		c.call("g", commit("g", "t", 11, 11))
+		c.call("g", commit("g", "t", 12, 12))
+		if left := p.Log().Damage(); len(left) > 0 {
+			t.Errorf("the log still has %v", left)
+		}
+		killed = killed.Clone(2)
+	})
+
+	onDisk(t, killed, func(c *cluster, _ *replica.Partition) {
+		for _, i := range []int64{0, 4, 6, 12} {
+			if got := c.eventually("g", "t", int32(i)); got != i {
+				t.Errorf("after a restart, partition %d has %d", i, got)
+			}
+		}
 	})
 }

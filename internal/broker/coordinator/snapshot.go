@@ -7,7 +7,7 @@ import (
 )
 
 // snapshot is the shard's live state, written to the log again so that the segments
-// before it can be deleted. Topics that can be compacted do not need it. Records of
+// before it can be deleted. Compacted topics need it only after a loss. Records of
 // open transactions are part of it, so no transaction needs what is deleted.
 type snapshot struct {
 	due   bool
