@@ -75,7 +75,7 @@ func (s *Set) replicaSource(p *Partition, broker, epoch int32) commitlog.Source 
 		q := &wire.ReadReplicaRequest{TopicId: p.id, PartitionIndex: p.index, LeaderEpoch: epoch, FromOffset: from, ToOffset: to}
 		a, err := s.askReplica(ctx, broker, q)
 		if err != nil {
-			return commitlog.Excerpt{}, fmt.Errorf("broker %d may have them, but: %w", broker, err)
+			return commitlog.Excerpt{}, fmt.Errorf("broker %d may have them: %w", broker, err)
 		}
 
 		// A log that refuses appends does not learn of a trim from its fetches.
@@ -200,11 +200,11 @@ func (p *Partition) readUploaded(ctx context.Context, from, to int64) (commitlog
 		case errors.Is(err, code.CorruptMessage):
 			return none, nil
 		case err != nil:
-			return none, fmt.Errorf("the store may have them, but: %w", err)
+			return none, fmt.Errorf("the store may have them: %w", err)
 		case !out.Loading:
 			return e, nil
 		case !backoff.Sleep(ctx, storePoll):
-			return none, fmt.Errorf("the store may have them, but: %w", ctx.Err())
+			return none, fmt.Errorf("the store may have them: %w", ctx.Err())
 		}
 	}
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/nodes"
@@ -41,7 +43,7 @@ If it is interrupted, the nodes go on. It needs alter on the cluster, and --stat
 		}
 
 		return a.RunLong(c, func(ctx context.Context, cl *client.Client) error {
-			brokers, err := chooseBrokers(ctx, cl, ids)
+			brokers, err := chooseBrokers(ctx, a, cl, ids)
 			if err != nil {
 				return err
 			}
@@ -66,18 +68,24 @@ If it is interrupted, the nodes go on. It needs alter on the cluster, and --stat
 }
 
 // chooseBrokers returns the brokers with these ids, sorted, or all that are running.
-func chooseBrokers(ctx context.Context, cl *client.Client, ids []int32) ([]int32, error) {
+func chooseBrokers(ctx context.Context, a *app.App, cl *client.Client, ids []int32) ([]int32, error) {
 	cluster, err := health.Describe(ctx, cl, false)
 	if err != nil {
 		return nil, err
 	}
 
-	running := cluster.Active()
+	running, down := cluster.Answering(), cluster.Down()
 	if len(ids) == 0 {
+		for _, id := range down {
+			a.Warn(fmt.Sprintf("node %d is down, and is left out", id))
+		}
 		return running, nil
 	}
 
 	for _, id := range ids {
+		if slices.Contains(down, id) {
+			return nil, &failure.Error{Code: failure.CodeUnhealthy, What: fmt.Sprintf("node %d is down", id), Try: "start it"}
+		}
 		if !slices.Contains(running, id) {
 			return nil, nodes.Missing(id)
 		}

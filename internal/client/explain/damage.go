@@ -79,7 +79,7 @@ func (p *facts) lost(d damagedPlace) Cause {
 	k := Cause{State: Stuck, Why: d.offsets() + " damaged, and no replica has an intact copy."}
 
 	if strings.HasPrefix(d.Topic, "__") {
-		k.Why += " The partition's coordinator cannot be loaded without forgetting what they said."
+		k.Why += " The partition's coordinator cannot be loaded without losing the commits or transactions in them."
 		k.Try = "to accept that: " + accept
 		return k
 	}

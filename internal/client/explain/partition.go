@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/client/txns"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
 // facts are what brokers say about a partition.
@@ -33,10 +34,12 @@ type facts struct {
 	trimmable bool
 	voters    health.Quorum // known only if replicas are out of sync or without a leader
 
-	tiered    bool    // known only without a leader
+	tiered    bool
 	storeless []int32 // replicas of a tiered partition whose brokers have no store
 	// otherStore are those whose brokers' store differs from the others'.
 	otherStore []int32
+	// unreadable is nil unless the leader's reads from the store fail.
+	unreadable *tiering.Failure
 }
 
 func (p *facts) name() string { return fmt.Sprintf("%s/%d", p.Topic, p.Partition) }
@@ -61,7 +64,7 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 	configs := settings.Describe(ctx, e.cl, settings.Query{
 		Kind:  kmsg.ConfigResourceTypeTopic,
 		Names: names,
-		Keys:  []string{"min.insync.replicas", "cleanup.policy"},
+		Keys:  []string{"min.insync.replicas", "cleanup.policy", "remote.storage.enable"},
 	})
 	// A partition without a leader has no offsets. The others are shown all the same.
 	some, cancel := context.WithTimeout(ctx, patience)
@@ -81,6 +84,7 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 			p.minISR = int(n)
 		}
 		p.trimmable = strings.Contains(configs[d.Topic].Value("cleanup.policy"), "delete")
+		p.tiered = configs[d.Topic].Value("remote.storage.enable") == "true"
 		if o, ok := ends.Lookup(d.Topic, d.Partition); ok && o.Err == nil {
 			p.end = o.Offset
 		}
@@ -142,6 +146,10 @@ func (p *facts) causes() (list []Cause) {
 	}
 
 	list = p.damageCauses()
+	if p.unreadable != nil {
+		list = append(list, p.unreadableTier())
+	}
+
 	var away []int32
 	for _, id := range p.Replicas {
 		if !slices.Contains(p.ISR, id) {

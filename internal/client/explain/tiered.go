@@ -8,17 +8,26 @@ import (
 	"github.com/klamm/klamm/internal/client/tiers"
 )
 
-// addTiers marks the tiered partitions, and their replicas without a store, if any partition has no leader.
+// addTiers marks the tiered partitions, their failing reads, and their replicas without a store.
 func (e *explainer) addTiers(ctx context.Context, names []string, all []*facts) {
-	if !slices.ContainsFunc(all, func(p *facts) bool { return p.Leader < 0 }) {
+	if !slices.ContainsFunc(all, func(p *facts) bool { return p.tiered || p.Leader < 0 }) {
 		return
 	}
+
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
 
 	status, _ := tiers.Describe(ctx, e.cl, tiers.Options{Topics: names}) // only for the advice
 	for _, p := range all {
 		p.tiered = status.Topic(p.Topic) != nil
 		if !p.tiered {
 			continue
+		}
+
+		for _, partition := range status.Topic(p.Topic).Partitions {
+			if partition.Partition == p.Partition {
+				p.unreadable = partition.Read
+			}
 		}
 
 		for _, b := range status.Brokers {
@@ -57,4 +66,13 @@ func (p *facts) headlessTiered() (k Cause, ok bool) {
 		k.Try = fmt.Sprintf("bring back its old disk; if that is impossible: %s, which %s", elect, outcome)
 	}
 	return k, k.Why != ""
+}
+
+// unreadableTier says that readers do not get the records that only the store has.
+func (p *facts) unreadableTier() Cause {
+	return Cause{
+		State: Stuck,
+		Why:   "Readers of older records wait or fail, because a read from the store has failed: " + p.unreadable.Error + ".",
+		Try:   "bring the store or that object back, or start after its records: klamm group seek",
+	}
 }

@@ -2,9 +2,11 @@
 package scrubs
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -163,18 +165,22 @@ func activity(dirs []Dir) (line string, busy bool) {
 
 // Verdict returns a failure if one of the directories has damage that is not repaired.
 func Verdict(dirs []Dir) error {
+	var first *saturation.DamagedLog
+	var replicas []string
 	for _, d := range dirs {
-		if len(d.Damage) == 0 {
-			continue
-		}
-
-		first := d.Damage[0]
-		return &failure.Error{
-			Code: failure.CodeUnhealthy,
-			What: fmt.Sprintf("%s/%d has damaged records on node %d", first.Topic, first.Partition, d.Node),
-			Why:  first.Problem,
-			Try:  fmt.Sprintf("klamm explain %s:%d", first.Topic, first.Partition),
+		for _, place := range d.Damage {
+			first = cmp.Or(first, &place)
+			replicas = append(replicas, fmt.Sprintf("%s/%d on node %d", place.Topic, place.Partition, d.Node))
 		}
 	}
-	return nil
+	if first == nil {
+		return nil
+	}
+
+	return &failure.Error{
+		Code: failure.CodeUnhealthy,
+		What: "damaged records are left in " + humanize.Some(slices.Compact(replicas), 6, "and more"),
+		Why:  first.Problem,
+		Try:  fmt.Sprintf("klamm explain %s:%d", first.Topic, first.Partition),
+	}
 }
