@@ -367,12 +367,13 @@ func TestACopiedDiskIsRefusedByName(t *testing.T) {
 			c.Stop(original.ID)
 			copied.Disk = original.Disk.Clone(9)
 			c.Start(copied.ID)
-			c.Until(t, "the others know the new address", func(ctx context.Context) bool {
-				for kind := range int8(2) { // brokers, and then controllers
-					q := kmsg.NewPtrDescribeClusterRequest()
-					q.EndpointType = kind + 1
-					a, err := q.RequestWith(ctx, c.Client(t))
-					if err != nil || slices.ContainsFunc(a.Brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == original.ID && b.Host != "node9" }) {
+			c.Until(t, "the others know the new address", func(context.Context) bool {
+				for id := int32(1); id <= 2; id++ {
+					image := c.Nodes[id].Run().Metadata()
+					if r := image.Broker(original.ID); roles != "controller" && (r == nil || r.Endpoints[0].Host != "node9") {
+						return false
+					}
+					if r := image.Controller(original.ID); roles != "broker" && (r == nil || r.EndPoints[0].Host != "node9") {
 						return false
 					}
 				}
