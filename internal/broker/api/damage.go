@@ -22,7 +22,8 @@ func (api *clusterAPIs) damagedLogs() (places []saturation.DamagedLog) {
 	for _, p := range api.replicas.All() {
 		l, most := p.Log(), len(places)+maxDamagedPlaces
 		for _, d := range l.Damage() {
-			if d.From == d.To || len(places) == most { // damaged bytes between two batches cost no record
+			// Damaged bytes between two batches, or before the log's start, cost no record.
+			if d.From == d.To || d.To <= l.Bounds().Start || len(places) == most {
 				continue
 			}
 
