@@ -2,6 +2,8 @@ package replica
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"slices"
 	"sync"
 	"time"
@@ -88,16 +90,51 @@ func (s *Set) latest() *metadata.Image {
 // retryOffline retries all offline partitions, and reports whether any are left.
 func (s *Set) retryOffline() (left bool) {
 	for _, p := range s.unsorted() {
+		if !p.LogFailed() {
+			continue
+		}
+
 		switch {
-		case !p.LogFailed():
-		case p.Log().Retry() != nil:
-			left = true
-		default:
+		case p.Log().Retry() == nil:
 			s.logOnline(p.topic, p.index)
 			s.report(p)
+		case !errors.Is(p.Log().Failed(), fs.ErrNotExist) || !s.unload(p):
+			left = true
 		}
 	}
 	return s.reopen() || left
+}
+
+// unload closes a partition whose files have disappeared, so that reopen recovers the rest, and the replica copies what it lacks.
+// It reports false while the others cannot do without this replica.
+func (s *Set) unload(p *Partition) bool {
+	s.observing.Lock()
+	defer s.observing.Unlock()
+
+	m := s.latest().TopicByID(p.id)
+	if m == nil || int(p.index) >= len(m.Partitions) || !s.dispensable(&m.Partitions[p.index]) {
+		return false
+	}
+	t := s.grown(m)
+	if t.partitions[p.index] != p {
+		return false
+	}
+
+	t.partitions[p.index], t.offline[p.index] = nil, true
+	s.mu.Lock()
+	s.byID[t.id], s.byName[t.name] = t, t
+	s.mu.Unlock()
+
+	p.close()
+	s.replicator.assign(p)
+	p.dir().Unload(p.Log())
+	return true
+}
+
+// dispensable reports whether another replica leads a partition, and no election can choose this one. Only then may this one come
+// back with fewer records than it has confirmed, because the controller takes that into account at a registration only.
+func (s *Set) dispensable(d *metadata.Partition) bool {
+	return d.Leader >= 0 && !slices.Contains(slices.Concat(d.ISR, d.ELR, d.LastKnownELR), s.cfg.NodeID)
 }
 
 // reopen opens the logs that could not be opened, and reports whether any are left.

@@ -83,7 +83,7 @@ func (lb *logBase) lost(name string, err error) error {
 	if err := lb.d.reachable(); err != nil {
 		return err
 	}
-	return lb.fail(fmt.Errorf("%s cannot be used: %w; restore it from a copy and restart the broker, "+
+	return lb.fail(fmt.Errorf("%s cannot be used: %w; if no other replica is in sync, restore it from a copy and restart the broker, "+
 		"or restart without a copy to read what is left of the partition", name, err))
 }
 

@@ -39,10 +39,7 @@ func (ss *segmentStore) reachable() error {
 	if own {
 		return nil
 	}
-	if err := ss.d.reachable(); err != nil {
-		return err
-	}
-	return ss.fail(fmt.Errorf("%s was removed or renamed while the broker was running; restore it and restart the broker", name))
+	return ss.lost(name, fmt.Errorf("%w, because it was removed or renamed while the broker was running", fs.ErrNotExist))
 }
 
 // written returns the open file of the last segment, or nil. st is held.

@@ -12,7 +12,7 @@ func (e retryable) Unwrap() error { return e.error }
 func (d *Dir) LogFailures() <-chan struct{} { return d.logFailed }
 
 // Retry brings a log back online whose last segment could not be opened or written to, if that works now. Otherwise it
-// returns why the log is offline. Other failures last until the next start.
+// returns why the log is offline. Other failures last until it is recovered: see Dir.Unload.
 func (l *Log) Retry() error {
 	l.mu.Lock()
 	l.store.st.Lock()
@@ -25,4 +25,27 @@ func (l *Log) Retry() error {
 	}
 	l.mu.Unlock()
 	return l.flusher.settle() // the write-ahead log has dropped its entries meanwhile
+}
+
+// Unload closes a log that has failed, so that the next Open recovers what is left of it, as a start would. The end of the log
+// can go back, so nobody may still count on the records that it has confirmed.
+func (d *Dir) Unload(l *Log) {
+	d.mu.Lock()
+	delete(d.logs, l.name())
+	d.found[l.name()] = l
+	d.mu.Unlock()
+
+	// The write-ahead log may still have entries for the lost segment. They must not fit a new one with the same offset.
+	l.close()
+	d.binding.NoteDeleted(l.name(), &l.flusher.inWAL, l.store.gen)
+
+	// A running flush would write a checkpoint of the old state while the files are read.
+	l.flusher.fmu.Lock()
+	defer l.flusher.fmu.Unlock()
+	d.recent.Remove(l.name())
+
+	// A start does without a damaged journal too. If it cannot be written either, Open reports that.
+	if _, err := d.journal.Unit(l.name()); err != nil {
+		_ = d.journal.Remove(l.name())
+	}
 }

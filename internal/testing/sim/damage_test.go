@@ -279,7 +279,7 @@ func (r *damageRun) interrupt(m *Machine, when moment, meanwhile func()) {
 }
 
 func (r *damageRun) damage(m *Machine, when moment) {
-	kind, what, err := r.injector.damage(m, when)
+	kind, what, err := r.injector.damage(m)
 	if err != nil {
 		r.problem("%s cannot be damaged: %v", what, err)
 	}

@@ -40,11 +40,6 @@ type spoiledSegment struct {
 	change    injury
 }
 
-// staysOffline reports whether the replica would be offline until its node restarts.
-func (s spoiledSegment) staysOffline(when moment) bool {
-	return s.change.removed && s.end == math.MaxInt64 && (when == whileRunning || len(s.before) == 0)
-}
-
 // looksCleaned reports whether a segment that a cleaner or a repair has written is cut between two batches. Without the journal
 // and the summary, that looks like the work of compaction.
 func (s spoiledSegment) looksCleaned() bool {

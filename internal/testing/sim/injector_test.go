@@ -69,7 +69,7 @@ type storedBatch struct {
 }
 
 // damage damages a random file of a machine, and returns its kind and what has happened. The kind is empty if nothing has.
-func (in *injector) damage(m *Machine, when moment) (kind, what string, err error) {
+func (in *injector) damage(m *Machine) (kind, what string, err error) {
 	byKind := map[string][]string{}
 	var kinds []string
 	for _, file := range filesBelow(m.disk, dataDir) {
@@ -90,7 +90,7 @@ func (in *injector) damage(m *Machine, when moment) (kind, what string, err erro
 		file := byKind[kind][in.rand.IntN(len(byKind[kind]))]
 		before := usedBytes(m.disk, file)
 		change := in.invent(m, before, byKind[kind])
-		if in.allows(m, when, file, before, change) {
+		if in.allows(m, file, before, change) {
 			return kind, file + ": " + change.what, change.apply(m.disk, file)
 		}
 	}
@@ -163,7 +163,7 @@ func (in *injector) invent(m *Machine, before []byte, siblings []string) injury 
 }
 
 // allows reports whether an injury changes something, leaves a copy of each batch, and is none of the known limits.
-func (in *injector) allows(m *Machine, when moment, file string, before []byte, change injury) bool {
+func (in *injector) allows(m *Machine, file string, before []byte, change injury) bool {
 	if !change.removed && bytes.Equal(before, change.content) {
 		return false
 	}
@@ -184,7 +184,7 @@ func (in *injector) allows(m *Machine, when moment, file string, before []byte, 
 	k, known := in.keepers[path.Base(dir)]
 	s := spoiledSegment{id: id, end: segmentEnd(m.disk, dir, id), compacted: k.compacted, before: before, change: change}
 	switch {
-	case s.staysOffline(when), s.looksCleaned(), s.hasForgery(lastBatch(m.disk, dir), in.forged) && !in.reseal:
+	case s.looksCleaned(), s.hasForgery(lastBatch(m.disk, dir), in.forged) && !in.reseal:
 		return false
 	case strings.Contains(file, metadataDir):
 		return true
