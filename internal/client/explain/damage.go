@@ -73,7 +73,7 @@ func (d damagedPlace) offsets() string {
 	return fmt.Sprintf("Offsets %d to %d are", d.From, d.To-1)
 }
 
-// lost says how to go on without records of which no copy is left.
+// lost says how to go on without records that have no copy left.
 func (p *facts) lost(d damagedPlace) Cause {
 	accept := fmt.Sprintf("klamm topic alter %s --set unclean.leader.election.enable=true", d.Topic)
 	k := Cause{State: Stuck, Why: d.offsets() + " damaged, and no replica has an intact copy."}
