@@ -57,7 +57,7 @@ func TestEveryCopyRecognizesARetryOfATrimmedBatch(t *testing.T) {
 		"a restart": func(c *cluster) int32 {
 			c.brokers[1].crash(1, false)
 			c.brokers[1].start()
-			c.awaitISR(1)
+			c.awaitISR(2)
 			return 1
 		},
 	}
