@@ -58,10 +58,11 @@ func (m *model) upgradeJob() counts {
 func (m *model) connectJob() counts { return perLogin.times(m.connections()) }
 
 // consumeJob sends one copy of the records, and names each aborted transaction and each producer about once.
+// The system counts the records as read twice: for their check, and for sendfile.
 func (m *model) consumeJob() counts {
 	records := withHeadroom(m.bytes)
 	return sum(
-		counts{read: records, written: records, requests: records / (64 * kibibyte)},
+		counts{read: 2 * records, written: records, requests: records / (64 * kibibyte)},
 		perProducer.times(2*m.transactions()),
 		perOffsetShown.times(m.offsets()),
 		perGroup.times(m.groups()),
@@ -122,10 +123,10 @@ func (m *model) mirrorJob() counts {
 
 // drainJob copies the replicas of one node, which may include the largest topic.
 func (m *model) drainJob() counts {
-	// That node has three fifths of the bytes on average, and all of them at worst. Each is read from a disk and a connection,
-	// and written to a connection, a write-ahead log and a segment.
+	// That node has three fifths of the bytes on average, and all of them at worst. Each is read for its check, for sendfile
+	// and from a connection. It is written to a connection, a write-ahead log and a segment.
 	moved := withHeadroom(m.storedBytes())
-	return sum(counts{read: 2 * moved, written: 3 * moved}, perMove.times(m.replicas()/nodes), m.allProducers())
+	return sum(counts{read: 3 * moved, written: 3 * moved}, perMove.times(m.replicas()/nodes), m.allProducers())
 }
 
 // deleteJob changes each topic up to three times, and stores a tombstone for each offset.
