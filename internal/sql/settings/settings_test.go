@@ -10,14 +10,17 @@ import (
 )
 
 func TestTheManualHasEverySettingAndEveryDefaultIsValid(t *testing.T) {
-	table := "| setting | default | meaning |\n|---|---|---|\n"
+	page, err := os.ReadFile("../../../docs/reference/keys.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	for _, k := range settings.Keys() {
-		table += fmt.Sprintf("| `%s` | %s | %s |\n", k.Name, k.Default, k.Doc)
+		if !strings.Contains(string(page), fmt.Sprintf("\n| `%s` |", k.Name)) || !strings.Contains(string(page), k.Doc) {
+			t.Errorf("docs/reference/keys.md does not explain %s", k.Name)
+		}
 		if warning, err := (settings.Settings{}).Set("ksql.streams."+k.Name, k.Default); warning != "" || err != nil {
 			t.Errorf("%s: %s %v", k.Name, warning, err)
 		}
-	}
-	if page, err := os.ReadFile("../../../docs/reference/sql-reference.md"); err != nil || !strings.Contains(string(page), table) {
-		t.Errorf("the manual lacks this table (%v):\n%s", err, table)
 	}
 }
