@@ -25,8 +25,8 @@ type Damage struct {
 
 	reason error
 	seg    *segment
-	// tail means that recovery found it, among records that may have been acknowledged
-	// shortly before a crash. Appends are refused then.
+	// tail means that the log's state lacks these batches, because recovery or a later replay has passed over them. Appends
+	// are refused then.
 	tail bool
 	// undecided is how many offsets before From belong to transactions that it may have ended; see undecided.go.
 	undecided int64

@@ -19,9 +19,6 @@ type segmentState struct {
 	eps    leaderepoch.History
 	damage []*Damage // by offset; replaced, never changed
 
-	// replaySkipped says that the producers' state was built again without some batches that were damaged since recovery.
-	replaySkipped bool
-
 	made    bool // the directory exists
 	durable bool // the directory's name is durable
 	stale   bool // the journal is behind

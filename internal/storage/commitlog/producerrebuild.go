@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"slices"
 
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
@@ -120,7 +121,7 @@ func (lp *LogProducers) replaySome(to int64, ids map[int64]bool) (*producer.Tabl
 			}
 		}
 
-		err = lp.replayFrom(from, to, func(b record.Batch, appended int64) error {
+		err = lp.replayInto(s, from, to, func(b record.Batch, appended int64) error {
 			if ids[b.ProducerID()] {
 				s.Apply(b, appended, nil)
 			}
@@ -139,7 +140,7 @@ func (lp *LogProducers) rebuild(to int64) (*producer.Table, error) {
 		return nil, err
 	}
 
-	return s, lp.replayFrom(from, to, func(b record.Batch, appended int64) error {
+	return s, lp.replayInto(s, from, to, func(b record.Batch, appended int64) error {
 		err := s.Replay(lp.dir().idleFiles(), b, appended)
 		s.TakeEnded() // the log has them
 		return err
@@ -201,19 +202,17 @@ func (lp *LogProducers) replace(with *producer.Table) {
 // visitor gets a batch, and the time of the last append to its segment.
 type visitor func(b record.Batch, appended int64) error
 
-// replayFrom calls visit for the batches from an origin up to offset to, and skips damage. mu is held.
-func (lp *LogProducers) replayFrom(from origin, to int64, visit visitor) error {
-	return lp.store.replay(lp.store.segs[from.segment:], from, to, iosched.Foreground, visit, func(*Damage) error {
-		lp.store.st.Lock()
-		defer lp.store.st.Unlock()
-
-		lp.store.replaySkipped = true
+// replayInto calls visit, which builds the state in table, for the batches from an origin up to offset to. It passes over damage,
+// and notes that the state lacks those batches. mu is held.
+func (lp *LogProducers) replayInto(table *producer.Table, from origin, to int64, visit visitor) error {
+	return lp.store.replay(lp.store.segs[from.segment:], from, to, iosched.Foreground, visit, func(d *Damage) error {
+		lp.store.notePassedOver(d, table.FirstOpen())
 		return nil
 	})
 }
 
-// replay calls visit for the batches of segs from a place in the first one up to offset to. Damage is skipped, unless damaged
-// returns an error.
+// replay calls visit for the batches of segs from a place in the first one up to offset to. It calls damaged for damage, in
+// its place among the batches, and passes over it unless that returns an error.
 func (ss *segmentStore) replay(
 	segs segmentList, from origin, to int64, class iosched.Class, visit visitor, damaged func(*Damage) error,
 ) error {
@@ -255,20 +254,29 @@ func (ss *segmentStore) replaySegment(
 	w := ss.walk(s, h, from.pos, from.offset, size, 64<<10)
 	w.cold = ss.d.coldReads(class)
 	defer w.close()
-	for _, d := range w.skip {
-		if err := damaged(d); err != nil {
-			return err
+
+	// The walker passes over known damage in silence.
+	known := slices.DeleteFunc(slices.Clone(w.skip), func(d *Damage) bool { return d.To <= from.offset })
+	reportBefore := func(offset int64) error {
+		for ; len(known) > 0 && known[0].From < offset; known = known[1:] {
+			if err := damaged(known[0]); err != nil {
+				return err
+			}
 		}
+		return nil
 	}
 
 	for {
 		if w.off >= to {
-			return nil
+			return reportBefore(to)
 		}
 
 		b, err := w.checked() // a changed bit must not turn an abort into a commit, or one producer into another
 		if err == io.EOF || err == nil && b.BaseOffset() >= to {
-			return nil
+			return reportBefore(to)
+		}
+		if err := reportBefore(min(w.off, to)); err != nil {
+			return err
 		}
 
 		if err != nil {
@@ -313,7 +321,7 @@ func (lp *LogProducers) stableAt(to int64) (int64, error) {
 			}
 		}
 
-		err := lp.replayFrom(from, to, func(b record.Batch, _ int64) error {
+		visit := func(b record.Batch, _ int64) error {
 			switch _, isOpen := open[b.ProducerID()]; {
 			case b.IsControl():
 				delete(open, b.ProducerID())
@@ -321,7 +329,11 @@ func (lp *LogProducers) stableAt(to int64) (int64, error) {
 				open[b.ProducerID()] = b.BaseOffset()
 			}
 			return nil
-		})
+		}
+
+		// A damaged marker leaves its transaction open here, so the result errs on the low side.
+		passOver := func(*Damage) error { return nil }
+		err := lp.store.replay(lp.store.segs[from.segment:], from, to, iosched.Foreground, visit, passOver)
 
 		for _, start := range open {
 			to = min(to, start)

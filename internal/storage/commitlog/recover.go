@@ -391,7 +391,7 @@ func (r *recovery) knownSize(s *segment) int64 {
 // missing notes that the records from the log's end up to offset to are missing. The log
 // continues there.
 func (r *recovery) missing(to int64, reason error) {
-	d := &Damage{From: r.state.end, To: to, Path: r.dir.path(missingName(r.state.end)), reason: reason, tail: true}
+	d := &Damage{From: r.state.end, To: to, Path: r.dir.path(missingName(r.state.end)), reason: reason}
 	if i := slices.IndexFunc(r.known, func(s layout.Segment) bool { return r.state.end <= s.Base && s.Base < to }); i >= 0 {
 		d.Path = r.dir.path(r.known[i].LogName())
 	} else if n := len(r.state.segs); n > 0 {
@@ -466,7 +466,6 @@ func (r *recovery) judge(s *segment, w *walker, written, next int64, reason erro
 		w.pos = written
 	}
 	d.Bytes = w.pos - d.Position
-	d.tail = d.To > d.From // otherwise no record is missing
 	w.off = d.To
 	return d, nil
 }

@@ -140,27 +140,55 @@ func TestACompactedLogGetsItsFirstSegmentFromAReplicaThatHasPurgedMore(t *testin
 	}
 }
 
-func TestARepairKeepsTheOutcomeOfAMarkerThatIsStillDamaged(t *testing.T) {
-	all, _ := filledReplicas(t)
-	a, sources := all[0], []Source{sourceOf(all[1])}
-	first := replicate(all, keyed(t, inTransaction(1, 0, 0), "committed", []byte("x")), 1).BaseOffset()
-	replicate(all, markerOf(t, 1, 0, record.ControlCommit), 1)
-	replicate(all, keyed(t, inTransaction(1, 0, 1), "aborted", []byte("x")), 1)
-	replicate(all, markerOf(t, 1, 0, record.ControlAbort), 1)
-	a.checkpoint()
+func TestAReplayOverADamagedMarkerLeavesItsTransactionUndecided(t *testing.T) {
+	rebuild := func(t *testing.T, a *agedLog) {
+		a.l.mu.Lock()
+		defer a.l.mu.Unlock()
 
-	spoilBatch(t, a, 0)
-	spoilBatch(t, a, first+1)
-	must(t, a.d.scrubber.Check(t.Context(), a.l))
-	a.l.store.replaySkipped = true // as after the loss of an idle file
+		rebuilt, err := a.l.producers.rebuild(a.l.store.end) // as after the loss of an idle file
+		must(t, err)
+		a.l.producers.replace(rebuilt)
+	}
 
-	for _, d := range a.l.Damage() {
-		must(t, a.l.Repair(t.Context(), d, sources))
+	for name, replay := range map[string]func(t *testing.T, a *agedLog, sources []Source, spoilMarker func()){
+		"that it finds": func(t *testing.T, a *agedLog, _ []Source, spoilMarker func()) {
+			spoilMarker()
+			rebuild(t, a)
+		},
+		"that a scrub has found": func(t *testing.T, a *agedLog, _ []Source, spoilMarker func()) {
+			spoilMarker()
+			onlyDamage(t, a)
+			rebuild(t, a)
+		},
+		"in the repair of other damage": func(t *testing.T, a *agedLog, sources []Source, spoilMarker func()) {
+			spoilBatch(t, a, 0)
+			a.restart(".summary", "klamm.journal", "klamm.recent")
+			spoilMarker()
+			must(t, a.l.Repair(t.Context(), a.l.Damage()[0], sources))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			all, _ := filledReplicas(t)
+			a, sources := all[0], []Source{sourceOf(all[1])}
+			first := replicate(all, keyed(t, inTransaction(1, 0, 0), "committed", []byte("x")), 1).BaseOffset()
+			replicate(all, markerOf(t, 1, 0, record.ControlCommit), 1)
+			replicate(all, keyed(t, inTransaction(1, 0, 1), "aborted", []byte("x")), 1)
 
-		aborted, err := a.l.Txns().Aborted(first, first+4)
-		if want := []AbortedTxn{{Producer: 1, First: first + 2}}; err != nil || !slices.Equal(aborted, want) {
-			t.Fatalf("after the repair at offset %d, %v are aborted, want %v (%v)", d.From, aborted, want, err)
-		}
+			replay(t, a, sources, func() { spoilBatch(t, a, first+1) })
+
+			// The next marker would end both transactions.
+			if u := a.l.Txns().Undecided(0, first+3); u == nil || u.From != first || a.l.Refusal() == nil {
+				t.Fatalf("undecided: %v; refusal: %v; damage: %v", u, a.l.Refusal(), a.l.Damage())
+			}
+
+			must(t, a.l.Repair(t.Context(), onlyDamage(t, a), sources))
+			replicate(all, markerOf(t, 1, 0, record.ControlAbort), 1)
+
+			aborted, err := a.l.Txns().Aborted(first, first+4)
+			if want := []AbortedTxn{{Producer: 1, First: first + 2}}; err != nil || !slices.Equal(aborted, want) {
+				t.Fatalf("%v are aborted, want %v (%v)", aborted, want, err)
+			}
+		})
 	}
 }
 

@@ -18,7 +18,7 @@ func (r *repair) commit() error {
 	aborted, abortedErr := l.txns.abortedBetween(with.Base, with.Until, iosched.Bulk)
 
 	var replayed *replay
-	if r.state.lacksState(with.Base, with.Until) || r.state.replaySkipped && r.isLast() {
+	if r.state.lacksState(with.Base, with.Until) {
 		var err error
 		if replayed, err = r.replay(); err != nil {
 			return err
@@ -33,14 +33,16 @@ func (r *repair) commit() error {
 	if err := l.Failed(); err != nil {
 		return err
 	}
+
+	// Until the swap, nobody may append, which would outdate the replay. Nor may anybody replay the old segment, because the
+	// new one removes the damage that says what such a state lacks.
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	if !r.stands(replayed) {
 		return errDropped
 	}
 
-	// Producers' state that was replayed is only right while nobody appends. A log that lacks state refuses appends anyway.
 	if replayed != nil {
-		l.mu.Lock()
-		defer l.mu.Unlock()
 		if err := replayed.extend(ss, ss.segs, ss.end, iosched.Foreground); err != nil {
 			return err
 		}
@@ -51,14 +53,7 @@ func (r *repair) commit() error {
 		l.summarizer.summarizeCleaned(r.old, with, r.withoutLostMarkers(aborted), r.purged)
 	}
 
-	err := ss.replace(r.old, with, 0, 0, func() {
-		if replayed == nil {
-			l.mu.Lock()
-			defer l.mu.Unlock()
-		}
-		r.publish(replayed)
-	})
-	if err != nil {
+	if err := ss.replace(r.old, with, 0, 0, func() { r.publish(replayed) }); err != nil {
 		return err
 	}
 
@@ -67,15 +62,6 @@ func (r *repair) commit() error {
 	l.d.checkpoints.request(l) // until then, a start after a crash has to read the log from here on
 	l.logger().Info("a damaged segment was repaired", "event", "segment_repaired", "from_offset", with.Base, "to_offset", with.Until)
 	return nil
-}
-
-// isLast reports whether the new segment repairs all known damage. A replay before that would pass over a damaged marker, and
-// replace the right outcome of its transaction by that of the producer's next one.
-func (r *repair) isLast() bool {
-	with := r.out.with
-	return !slices.ContainsFunc(r.log.Damage(), func(d *Damage) bool {
-		return d.From < d.To && (d.From < with.Base || d.To > with.Until)
-	})
 }
 
 // appended returns the time of the new segment's last append. Retention counts from there, so a repair does not prolong it.
@@ -108,13 +94,17 @@ func (r *repair) markDirty() error {
 	return l.d.checkpoints.write([]*Log{l})
 }
 
-// stands reports whether the log still has the segments that the repair replaces and has replayed. change is held.
+// stands reports whether the log still has the segments that the repair replaces and has replayed, and whether a replay
+// that was left out is still needless. change and mu are held.
 func (r *repair) stands(replayed *replay) bool {
 	ss, with := &r.log.store, r.out.with
 	ss.st.Lock()
 	defer ss.st.Unlock()
 
 	if ss.cuts != r.cuts || with.Until <= ss.start {
+		return false
+	}
+	if replayed == nil && ss.lacksState(with.Base, with.Until) {
 		return false
 	}
 	if replayed != nil && slices.ContainsFunc(replayed.segs, func(s *segment) bool { return s != with && !ss.segs.has(s) }) {
@@ -179,10 +169,10 @@ func (r *repair) damageLeft(replayed *replay) (left []*Damage) {
 			continue
 		}
 
-		if d.tail && replayed != nil && d.From >= with.Until {
-			changed := *d
-			changed.undecided = replayed.undecided[d.From]
-			d = &changed
+		if replayed != nil {
+			if open, passed := replayed.openAt[d.From]; passed {
+				d = d.passedOver(open)
+			}
 		}
 		left = append(left, d)
 	}
@@ -209,11 +199,10 @@ type replay struct {
 	hw      int64
 	ended   []producer.Ended
 	aborted []producer.Aborted
-	// skipped says that there was damage which recovery had not found.
-	skipped bool
-	// ahead has the offsets after next where damage begins. undecided has Damage.undecided for those that were passed.
-	ahead     []int64
-	undecided map[int64]int64
+	// ahead has the offsets after next where damage begins.
+	ahead []int64
+	// openAt has, for each offset where damage was passed over, the start of the first transaction that was open there, or -1.
+	openAt map[int64]int64
 }
 
 // replay reads the log from before the new segment on, without a lock.
@@ -249,7 +238,7 @@ func (r *repair) replay() (*replay, error) {
 		next:      from.offset,
 		hw:        r.state.hw,
 		ahead:     []int64{with.Until},
-		undecided: map[int64]int64{},
+		openAt:    map[int64]int64{},
 	}
 	for _, d := range r.state.damage {
 		if d.From > with.Until {
@@ -272,7 +261,9 @@ func (p *replay) extend(ss *segmentStore, segs segmentList, to int64, class iosc
 	ss.st.Unlock()
 
 	err := ss.replay(segs, from, to, class, p.apply, func(d *Damage) error {
-		p.skipped = p.skipped || !d.tail
+		if d.To > p.next { // the walk may begin before what has been applied
+			p.openAt[d.From] = p.producers.FirstOpen()
+		}
 		return nil
 	})
 
@@ -302,12 +293,10 @@ func (p *replay) apply(b record.Batch, appended int64) error {
 	return nil
 }
 
-// passDamage notes the undecided records of the damage that begins before an offset.
+// passDamage notes the open transactions at the damage that begins before an offset. A walk does not meet missing segments.
 func (p *replay) passDamage(offset int64) {
 	for ; len(p.ahead) > 0 && p.ahead[0] < offset; p.ahead = p.ahead[1:] {
-		if open := p.producers.FirstOpen(); open >= 0 {
-			p.undecided[p.ahead[0]] = p.ahead[0] - open
-		}
+		p.openAt[p.ahead[0]] = p.producers.FirstOpen()
 	}
 }
 
@@ -321,7 +310,6 @@ func (p *replay) publish(state *segmentState, txns *txnIndex) {
 	txns.advance(state.hw)
 	txns.forgetBefore(state.start)
 
-	state.replaySkipped = p.skipped
 	for _, s := range p.segs {
 		if s.summary == summaryUnwanted {
 			s.summary = summaryMissing

@@ -54,11 +54,10 @@ func (s *segment) summaryFile() string {
 	return s.SummaryName()
 }
 
-// summarizable reports whether a segment that ends at offset end may have a summary. After damage that recovery has found, the
-// state lacks the damaged batches, and the log has to refuse appends. A summary would hide both from the next recovery.
-// After a replay that has passed over damage, a summary would keep a wrong state beyond the repair.
+// summarizable reports whether a segment that ends at offset end may have a summary. If the state lacks damaged batches, the log
+// has to refuse appends. A summary would hide both from the next recovery, and keep a wrong state beyond the repair.
 func (ls *segmentState) summarizable(end int64) bool {
-	return !slices.ContainsFunc(ls.damage, func(d *Damage) bool { return (d.tail || ls.replaySkipped) && d.From < end })
+	return !slices.ContainsFunc(ls.damage, func(d *Damage) bool { return d.tail && d.From < end })
 }
 
 // summaryOf returns the head of a summary for a segment that ends at offset end.

@@ -2,11 +2,12 @@ package commitlog
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 )
 
-// Recovery rebuilds the outcome of transactions from their markers. If it finds damage while a transaction is open, the damaged
+// A replay rebuilds the outcome of transactions from their markers. If it finds damage while a transaction is open, the damaged
 // bytes may have been its marker. The producer's next marker then seems to end it, and may say the opposite: readers would get
 // aborted records, or silently miss committed ones. So the records from that transaction's first offset up to the damage are
 // undecided, and nobody who needs to know which records are committed gets them.
@@ -18,7 +19,7 @@ const undecidedFile = "undecided"
 // Undecided returns an error for the first undecided records from offset from up to offset to, or nil. Its From is where they
 // begin, which may be before from, and its To is the end of the damage that follows them.
 func (lt *LogTxns) Undecided(from, to int64) *Damage {
-	if lt.store.held.Load() == nil { // recovery has found no damage
+	if lt.store.held.Load() == nil { // the state lacks no batch
 		return nil
 	}
 
@@ -42,10 +43,34 @@ func (lt *LogTxns) Undecided(from, to int64) *Damage {
 
 // noteDamage adds damage at the end of what recovery has read so far.
 func (r *recovery) noteDamage(d *Damage) {
-	if open := r.prod.FirstOpen(); d.tail && open >= 0 {
-		d.undecided = d.From - open
+	r.state.insertDamage(d.passedOver(r.prod.FirstOpen()))
+}
+
+// passedOver returns the damage as it is after a replay has passed over it. open is where the first transaction began that was
+// open there, or -1.
+func (d *Damage) passedOver(open int64) *Damage {
+	passed := *d
+	passed.tail, passed.undecided = d.From < d.To, 0
+	if passed.tail && open >= 0 {
+		passed.undecided = d.From - open
 	}
-	r.state.insertDamage(d)
+	return &passed
+}
+
+// notePassedOver notes that the producers' state is being built without the batches of d; see passedOver for open. mu is held.
+func (ss *segmentStore) notePassedOver(d *Damage, open int64) {
+	ss.st.Lock()
+	defer ss.st.Unlock()
+
+	list := slices.Clone(ss.damage)
+	for i, known := range list {
+		if known.From == d.From && !known.tail {
+			list[i] = known.passedOver(open)
+		}
+	}
+
+	ss.setDamage(list)
+	ss.stale = true
 }
 
 // undecidedEntry returns the entry that precedes the damage's own in a unit.
