@@ -167,7 +167,7 @@ func (p *Partition) excerpt(q *wire.ReadReplicaRequest) (commitlog.Excerpt, erro
 	if epoch, leads := p.Leading(); leads && epoch == q.LeaderEpoch {
 		limit = b.End
 	}
-	if limit <= q.FromOffset && q.FromOffset < b.End {
+	if limit <= q.FromOffset && q.FromOffset < min(b.End, q.ToOffset) {
 		return commitlog.Excerpt{}, code.OffsetNotAvailable
 	}
 

@@ -44,6 +44,13 @@ type piece struct {
 	next    int64 // the offset where the patch continues
 	// foreign is the source's progress, unless its batches are the very ones that this log had.
 	foreign *Progress
+	// gapEpoch is the leader epoch before next if the log ends there with a gap, and otherwise -1.
+	gapEpoch int32
+}
+
+// endsInGap reports whether a cleaner has removed the piece's last offset.
+func (got *piece) endsInGap() bool {
+	return len(got.batches) == 0 || got.batches[len(got.batches)-1].NextOffset() < got.next
 }
 
 // fetch returns the piece that begins at an offset, from the first source that has a fitting one. The batch before it
@@ -55,6 +62,12 @@ func (p *patch) fetch(ctx context.Context, sources []Source, offset int64, epoch
 		var got piece
 		if err == nil {
 			got, err = p.accept(&e, offset, epoch)
+		}
+
+		// A follower tells its leader in which epoch its log ends. With that of an earlier batch, it would seem to have diverged.
+		if err == nil && p.last && got.next == p.to && got.endsInGap() {
+			e, err = source(ctx, p.to, p.to)
+			got.gapEpoch = e.EpochBefore
 		}
 
 		switch {
@@ -96,7 +109,7 @@ func (p *patch) accept(e *Excerpt, offset int64, epoch int32) (piece, error) {
 
 // fitting returns the batches of an excerpt up to the first that cannot have been in this log.
 func (p *patch) fitting(e *Excerpt, offset int64, epoch int32) piece {
-	got := piece{next: offset}
+	got := piece{next: offset, gapEpoch: -1}
 
 	least := offset
 	if offset <= p.start { // the log may start inside a batch

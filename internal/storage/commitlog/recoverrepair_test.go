@@ -204,3 +204,28 @@ func TestALoweredOffsetDoesNotTakeThePlaceOfADamagedBatch(t *testing.T) {
 		t.Errorf("the damage is %v, want offsets 0 to 1", d)
 	}
 }
+
+func TestALogWhoseLostEndWasCompactedElsewhereEndsInTheRightEpoch(t *testing.T) {
+	all := newReplicas(t, rand.New(rand.NewPCG(1, 1)))[:2]
+	for _, a := range all {
+		a.o.Compact, a.o.MaxMessageBytes = true, 1<<20
+		a.l.SetOptions(a.o)
+	}
+	a, source := all[0], all[1]
+
+	replicate(all, keyed(t, plain(), "kept", []byte("x")), 1)
+	must(t, a.l.rollBefore(1))
+	replicate(all, keyed(t, plain(), "replaced", []byte("x")), 2)
+	for range 100 {
+		replicate(all[1:], keyed(t, plain(), "replaced", []byte("x")), 2)
+	}
+	cleanNow(source)
+
+	a.checkpoint()
+	a.restart(missingName(1))
+	must(t, a.l.Repair(t.Context(), onlyDamage(t, a), []Source{sourceOf(source)}))
+
+	if end := a.l.Bounds().End; end != 2 || a.l.EpochAt(1) != 2 {
+		t.Errorf("the log ends at offset %d in epoch %d", end, a.l.EpochAt(end-1))
+	}
+}

@@ -336,6 +336,7 @@ func (r *repair) fill(p *patch, partly bool) error {
 				return err
 			}
 		}
+		r.epochs = r.epochs.Note(got.gapEpoch, got.next-1)
 		r.next = got.next
 	}
 	return nil

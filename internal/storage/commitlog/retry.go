@@ -46,6 +46,8 @@ func (d *Dir) Unload(l *Log) {
 
 	// A start does without a damaged journal too. If it cannot be written either, Open reports that.
 	if _, err := d.journal.Unit(l.name()); err != nil {
+		l.logger().Warn("the journal's entry for a log cannot be read; the log is restored from its files",
+			"event", "journal_lost", "directory", d.path, "logs", 1, "err", err)
 		_ = d.journal.Remove(l.name())
 	}
 }
