@@ -3,44 +3,32 @@ package explain
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/client/health"
-	"github.com/klamm/klamm/internal/protocol/saturation"
+	"github.com/klamm/klamm/internal/client/logdirs"
 )
 
 // addDamage asks the brokers of some partitions about their damaged records. Those that do not answer add nothing.
 func (e *explainer) addDamage(ctx context.Context, all []*facts) {
 	byName := map[string]*facts{}
-	brokers := map[int32]bool{}
+	var brokers []int32
 	for _, p := range all {
 		byName[p.name()] = p
 		for _, id := range p.Replicas {
 			if p.up[id] {
-				brokers[id] = true
+				brokers = append(brokers, id)
 			}
 		}
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	for _, id := range slices.Sorted(maps.Keys(brokers)) {
-		places, _ := health.AskDamage(ctx, e.cl, id)
-		for _, place := range places {
-			if p := byName[fmt.Sprintf("%s/%d", place.Topic, place.Partition)]; p != nil {
-				p.damage = append(p.damage, damagedPlace{place, id})
-			}
+	for _, place := range logdirs.Damage(ctx, e.cl, brokers) {
+		if p := byName[fmt.Sprintf("%s/%d", place.Topic, place.Partition)]; p != nil {
+			p.damage = append(p.damage, damagedPlace(place))
 		}
 	}
 }
 
-// damagedPlace is damage in one broker's replica.
-type damagedPlace struct {
-	saturation.DamagedLog
-	broker int32
-}
+type damagedPlace logdirs.DamagedPlace
 
 // damageCauses says what is damaged in the partition. Records that all replicas have lost are named once.
 func (p *facts) damageCauses() (list []Cause) {
@@ -52,10 +40,10 @@ func (p *facts) damageCauses() (list []Cause) {
 			named[d.From] = true
 			list = append(list, p.lost(d))
 		case d.Problem != "":
-			why := fmt.Sprintf("%s damaged on broker %d, and its repair has to wait: %s.", d.offsets(), d.broker, d.Problem)
+			why := fmt.Sprintf("%s damaged on broker %d, and its repair has to wait: %s.", d.offsets(), d.Broker, d.Problem)
 			list = append(list, Cause{State: Stuck, Why: why, Try: "klamm cluster health"})
 		default:
-			why := fmt.Sprintf("%s damaged on broker %d, which is fetching an intact copy.", d.offsets(), d.broker)
+			why := fmt.Sprintf("%s damaged on broker %d, which is fetching an intact copy.", d.offsets(), d.Broker)
 			list = append(list, Cause{State: Waiting, Why: why})
 		}
 	}

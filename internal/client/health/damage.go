@@ -7,22 +7,17 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/logdirs"
 	"github.com/klamm/klamm/internal/protocol/saturation"
-	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 // DamagedRecords is the name of the check for replicas with records that cannot be read.
 const DamagedRecords = "damaged_records"
 
-// AskDamage returns the damaged places that a broker knows of in its replicas.
-func AskDamage(ctx context.Context, cl *client.Client, broker int32) ([]saturation.DamagedLog, error) {
-	return readLogDirsField[saturation.DamagedLog](ctx, cl, broker, tagged.DamagedLogs)
-}
-
 // checkDamage looks for damage that brokers have found in their logs. It returns nothing if there is none.
 func checkDamage(ctx context.Context, cl *client.Client, brokers []int32) []Result {
 	found, missed := askEach(ctx, brokers, func(ctx context.Context, id int32) ([]saturation.DamagedLog, error) {
-		return AskDamage(ctx, cl, id)
+		return logdirs.DamageOn(ctx, cl, id)
 	})
 
 	return missed.qualify(DamagedRecords, judgeDamage(brokers, found)...)

@@ -2,7 +2,6 @@ package health
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/logdirs"
 )
 
 // errDown is why a broker that is known to be unavailable was not asked.
@@ -22,7 +22,7 @@ var errDown = errors.New("unavailable")
 // askDirs returns the log directories of some brokers, without their partitions. It notes the other members as unanswered.
 func (s *Cluster) askDirs(ctx context.Context, cl *client.Client, brokers []int32) kadm.DescribedAllLogDirs {
 	answers, missed := askEach(ctx, brokers, func(ctx context.Context, id int32) (*kmsg.DescribeLogDirsResponse, error) {
-		return describeDirs(ctx, cl, id, kmsg.Tags{})
+		return logdirs.Describe(ctx, cl, id)
 	})
 
 	all := kadm.DescribedAllLogDirs{}
@@ -51,41 +51,6 @@ func (s *Cluster) askDirs(ctx context.Context, cl *client.Client, brokers []int3
 	s.withoutDirs = missed
 
 	return all
-}
-
-// describeDirs asks a broker for its log directories without their partitions, and for some of Klamm's tagged fields.
-func describeDirs(ctx context.Context, cl *client.Client, broker int32, tags kmsg.Tags) (*kmsg.DescribeLogDirsResponse, error) {
-	request := kmsg.NewPtrDescribeLogDirsRequest()
-	request.Topics = []kmsg.DescribeLogDirsRequestTopic{} // not nil, which would ask for all
-	request.UnknownTags = tags
-	response, err := cl.AskBroker(ctx, broker, request)
-	if err != nil {
-		return nil, err
-	}
-
-	return client.Checked(response.(*kmsg.DescribeLogDirsResponse), nil)
-}
-
-// readLogDirsField returns the list in a tagged field of a broker's response to DescribeLogDirs. It is empty if the
-// broker does not know the field.
-func readLogDirsField[T any](ctx context.Context, cl *client.Client, broker int32, field uint32) (list []T, err error) {
-	var tags kmsg.Tags
-	tags.Set(field, nil)
-	response, err := describeDirs(ctx, cl, broker, tags)
-	if err != nil {
-		return nil, err
-	}
-
-	response.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == field {
-			err = json.Unmarshal(value, &list)
-		}
-	})
-	if err != nil {
-		return nil, fmt.Errorf("the answer is malformed: %w", err)
-	}
-
-	return list, nil
 }
 
 // checkDirs looks for failed log directories and for disks that are nearly full.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/logdirs"
 	"github.com/klamm/klamm/internal/protocol/saturation"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 )
@@ -33,7 +34,7 @@ type saturatedDir struct {
 // Apache Kafka and Klamm up to 0.6 report none.
 func CheckDiskLoad(ctx context.Context, cl *client.Client, brokers []int32) []Result {
 	found, missed := askEach(ctx, brokers, func(ctx context.Context, id int32) ([]saturatedDir, error) {
-		dirs, err := readLogDirsField[saturation.Dir](ctx, cl, id, tagged.Saturation)
+		dirs, err := logdirs.Field[saturation.Dir](ctx, cl, id, tagged.Saturation)
 		return client.Map(dirs, func(d saturation.Dir) saturatedDir { return saturatedDir{Dir: d, broker: id} }), err
 	})
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/logdirs"
 	"github.com/klamm/klamm/internal/protocol/saturation"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 )
@@ -23,7 +24,7 @@ const (
 
 // AskScrubs returns the scrubs of a broker's log directories. There are none if it does not scrub.
 func AskScrubs(ctx context.Context, cl *client.Client, broker int32) ([]saturation.Scrub, error) {
-	return readLogDirsField[saturation.Scrub](ctx, cl, broker, tagged.Scrubs)
+	return logdirs.Field[saturation.Scrub](ctx, cl, broker, tagged.Scrubs)
 }
 
 // checkScrubs gives the age of the oldest check. It returns nothing before the first scrub has ended, unless that is overdue.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/logdirs"
 	"github.com/klamm/klamm/internal/client/reports"
 	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/foundation/config"
@@ -213,7 +214,7 @@ func joinSome(problems []string) string {
 // servicesBesideBrokers leaves out brokers that are known not to answer, which another check reports.
 func (s *Cluster) servicesBesideBrokers(ctx context.Context, cl *client.Client) ([]serviceHealth, unanswered) {
 	found, missed := askEach(ctx, s.Answering(), func(ctx context.Context, broker int32) ([]serviceHealth, error) {
-		beside, err := readLogDirsField[serviceHealth](ctx, cl, broker, tagged.Services)
+		beside, err := logdirs.Field[serviceHealth](ctx, cl, broker, tagged.Services)
 		for i := range beside {
 			beside[i].place = "on " + reports.NodeInstance(broker)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/logdirs"
 	"github.com/klamm/klamm/internal/protocol/slowdisk"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 )
@@ -27,7 +28,7 @@ func (s *Cluster) askSlowDisks(ctx context.Context, cl *client.Client, brokers [
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
 
-	disks, err := readLogDirsField[slowdisk.Disk](ctx, cl, brokers[0], tagged.SlowDisks)
+	disks, err := logdirs.Field[slowdisk.Disk](ctx, cl, brokers[0], tagged.SlowDisks)
 	s.slowDisks = slowdisk.List(disks).Aside()
 	s.slowDiskErr = err
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/logdirs"
 	"github.com/klamm/klamm/internal/protocol/saturation"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 )
@@ -13,7 +14,7 @@ import (
 // checkWALs looks for volumes of write-ahead logs that hang or were abandoned. It returns nothing if there are none.
 func checkWALs(ctx context.Context, cl *client.Client, brokers []int32) []Result {
 	found, missed := askEach(ctx, brokers, func(ctx context.Context, id int32) ([]saturation.WALProblem, error) {
-		return readLogDirsField[saturation.WALProblem](ctx, cl, id, tagged.WALProblems)
+		return logdirs.Field[saturation.WALProblem](ctx, cl, id, tagged.WALProblems)
 	})
 
 	return missed.qualify(WALDirs, judgeWALs(brokers, found)...)

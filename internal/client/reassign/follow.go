@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/logdirs"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/placement"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -166,21 +167,34 @@ func findObstacles(ctx context.Context, cl *client.Client, moving []Moving) {
 		return
 	}
 	up := meta.Brokers.NodeIDs()
+	damage := logdirs.Damage(ctx, cl, up)
 	for i := range moving {
 		mv := &moving[i]
 		if p, ok := meta.Topics[mv.Topic].Partitions[mv.Partition]; ok {
-			mv.Obstacle = obstacle(mv.To, p, up)
+			mv.Obstacle = obstacle(mv.To, p, up, damage)
 		}
 	}
 }
 
 // obstacle returns what keeps a partition from moving to some brokers, or "". up are the brokers that serve clients.
-func obstacle(to []int32, p kadm.PartitionDetail, up []int32) string {
+func obstacle(to []int32, p kadm.PartitionDetail, up []int32, damage []logdirs.DamagedPlace) string {
 	if p.Leader < 0 {
 		return "it has no leader to copy from"
 	}
 	if i := slices.IndexFunc(to, func(id int32) bool { return !slices.Contains(up, id) }); i >= 0 {
 		return fmt.Sprintf("broker %d is down", to[i])
+	}
+
+	intact := func(id int32) bool {
+		return !slices.ContainsFunc(damage, func(d logdirs.DamagedPlace) bool {
+			return d.Broker == id && d.Topic == p.Topic && d.Partition == p.Partition
+		})
+	}
+	if !slices.ContainsFunc(to, intact) {
+		return "all replicas that stay are damaged"
+	}
+	if slices.ContainsFunc(to, func(id int32) bool { return !slices.Contains(p.ISR, id) }) && !slices.ContainsFunc(p.ISR, intact) {
+		return "all replicas that it could copy are damaged"
 	}
 	return ""
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/logdirs"
 	"github.com/klamm/klamm/internal/protocol/saturation"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 )
@@ -79,7 +80,7 @@ func Describe(ctx context.Context, cl *client.Client, brokers []int32) ([]Dir, e
 		scrubs, err := health.AskScrubs(ctx, cl, id)
 		var damage []saturation.DamagedLog
 		if err == nil {
-			damage, err = health.AskDamage(ctx, cl, id)
+			damage, err = logdirs.DamageOn(ctx, cl, id)
 		}
 		if err != nil {
 			return nil, failure.Wrap(err, "could not ask node %d about its scrubs", id)

@@ -174,6 +174,7 @@ func Describe(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail,
 		}
 		pages = append(pages, p)
 	}
+	addDamage(ctx, cl, pages)
 	addTiers(ctx, cl, pages, configs)
 	addDelays(ctx, cl, pages, configs)
 	return pages
