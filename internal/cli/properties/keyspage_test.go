@@ -93,6 +93,9 @@ func keysPage() string {
 			rows = append(rows, all[slices.IndexFunc(all, func(e explanation) bool { return e.Scope == scope.String() })])
 		}
 		fmt.Fprintf(&page, "\n## %s\n", titles[scope])
+		if scope == config.Broker {
+			rows = writeKafkaDefaults(&page, rows)
+		}
 		writeKeyTables(&page, rows)
 	}
 
@@ -105,6 +108,30 @@ func keysPage() string {
 		writeKeyTables(&page, rows)
 	}
 	return page.String()
+}
+
+// writeKafkaDefaults lists the working broker keys that Kafka has too, with only their defaults. It returns the others.
+func writeKafkaDefaults(w io.Writer, rows []explanation) (others []explanation) {
+	var lines []string
+	for _, e := range rows {
+		if _, inKafka := historyOf(config.Broker, e.Key); !inKafka || e.NoEffect != "" {
+			others = append(others, e)
+			continue
+		}
+
+		setting := e.Key
+		if e.Default != nil && *e.Default != "" {
+			setting += "=" + *e.Default
+		}
+		lines = append(lines, "- `"+setting+"`")
+	}
+	slices.Sort(lines)
+
+	fmt.Fprint(w, "\nThese keys come from Apache Kafka, and are listed with their defaults in Klamm. "+
+		"`klamm config explain KEY` describes each,\nand [Kafka compatibility](kafka-reference.md) has the differences.\n\n")
+	fmt.Fprintln(w, strings.Join(lines, "\n"))
+	fmt.Fprint(w, "\nThese are the broker's other keys:\n")
+	return others
 }
 
 // writeKeyTables writes the keys that have an effect, and then the others by their reasons.
