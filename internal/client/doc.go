@@ -23,13 +23,14 @@
 //   - impact: says which records a change of topics deletes, and which jobs it concerns
 //   - logdirs: asks brokers about their log directories
 //   - manifest: reads and writes the files that declare a cluster
+//   - match: selects records by text or by a CEL expression
 //   - mirrors: defines, steers and describes mirrors
 //   - nodes: describes and drains brokers
 //   - offsetmap: records the original offsets of imported records
 //   - quotas: lists and changes quotas
 //   - reassign: moves replicas, as package placement plans it
 //   - reconcile: reads the settings of a cluster, compares them with others, and applies the difference
-//   - records: searches, reads, writes and formats records
+//   - records: reads, writes and formats records
 //   - reports: publishes and reads what services say about their jobs
 //   - restore: restores topics and clusters from the store
 //   - scrubs: has brokers check their segments for damage

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/health"
+	"github.com/klamm/klamm/internal/client/match"
 	"github.com/klamm/klamm/internal/client/records"
 )
 
@@ -55,7 +56,7 @@ func Example_scan() {
 	cl, stop := connect(ctx)
 	defer stop()
 
-	large := must(records.Pattern{CEL: "json.total > 100.0"}.Compile())
+	large := must(match.Pattern{CEL: "json.total > 100.0"}.Compile())
 	query := records.Query{Topics: []string{"orders"}, Range: records.Whole()}
 	query.Filter = large.Match
 	err := records.Scan(ctx, cl, query, func(r *kgo.Record) error {

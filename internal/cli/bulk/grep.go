@@ -13,7 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/client/match"
 )
 
 // Commands returns the subcommands of klamm topic that this package has.
@@ -42,7 +42,7 @@ func grep(a *app.App) *cobra.Command {
 	s.partial = true
 	count := f.BoolP("count", "c", false, "print only the number of matching records")
 	limit := f.Int64P("num", "n", 0, "stop after this many matching records")
-	var m records.Pattern
+	var m match.Pattern
 	addPatternFlags(&m, c)
 	flags, decoding := recordcmd.NewFormFlags(c, placed), recordcmd.NewDecoding(a, c)
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteTopics())
@@ -115,18 +115,18 @@ offset and timestamp. A record does not match if the expression fails, for examp
 is missing.`
 
 // addPatternFlags adds the flags to a command.
-func addPatternFlags(m *records.Pattern, c *cobra.Command) {
+func addPatternFlags(m *match.Pattern, c *cobra.Command) {
 	f := c.Flags()
 	f.BoolVarP(&m.Regex, "regex", "e", false, "treat PATTERN as a regular expression")
 	f.BoolVarP(&m.IgnoreCase, "ignore-case", "i", false, "ignore case")
 	f.BoolVar(&m.Invert, "invert", false, "select records that do not match")
 	f.StringVar(&m.CEL, "cel", "", "search with a CEL expression instead of PATTERN")
 	f.StringSliceVar(&m.In, "in", nil, "search only in key, value or headers")
-	_ = c.RegisterFlagCompletionFunc("in", app.CompleteValues(records.Places()...))
+	_ = c.RegisterFlagCompletionFunc("in", app.CompleteValues(match.Places()...))
 }
 
 // sayFailures reports if an expression failed for some records. It is called after the last match.
-func sayFailures(a *app.App, m *records.Matcher) {
+func sayFailures(a *app.App, m *match.Matcher) {
 	if n, first := m.Failures(); n > 0 {
 		a.Say("the expression failed for %s: %s", humanize.Count(n, "record"), first)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/match"
 	"github.com/klamm/klamm/internal/client/records"
 )
 
@@ -62,7 +63,7 @@ crash, it can copy the last second's records twice.
 			return app.Usage(c, "--grep and --cel cannot be combined")
 		}
 		if r.grep != "" || r.cel != "" {
-			flags := records.Pattern{CEL: r.cel}
+			flags := match.Pattern{CEL: r.cel}
 			flags.Text = r.grep
 			if r.match, err = flags.Compile(); err != nil {
 				return app.Misuse(c, err)
@@ -80,7 +81,7 @@ type replaying struct {
 	toBrokers, toProfile       string
 	grep, cel, rate, state     string
 	perSec                     float64
-	match                      *records.Matcher
+	match                      *match.Matcher
 	dry                        *bool
 	source, target             kadm.TopicDetail
 	fromCluster, targetCluster string

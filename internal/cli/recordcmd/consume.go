@@ -343,7 +343,7 @@ func (o *consuming) asMember(ctx context.Context, c *cobra.Command, topics []str
 		return err
 	}
 
-	seen := records.NewGapCheck(committed)
+	seen := records.NewGapCheck()
 	opts := []kgo.Opt{
 		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { seen.Reset() }), // another member may have read on
 		kgo.ConsumerGroup(o.group), kgo.ConsumeResetOffset(reset), kgo.FetchMaxWait(records.FetchWait), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll(),

@@ -35,8 +35,8 @@ const (
 	bulkRoom = 128 << 20
 )
 
-// bulkReader reads long spans without the library's consumer, which allocates more for each record than its bytes take.
-// It handles no trouble of any kind: it gives up, and leaves the rest of the spans to the consumer.
+// bulkReader decodes long spans into memory that it reuses, because Read allocates more for each record than its bytes take.
+// It handles no trouble of any kind: it gives up, and leaves the rest of the spans to Read.
 type bulkReader struct {
 	cl     *client.Client
 	codecs *record.Codecs
@@ -95,7 +95,7 @@ func readInBulk(ctx context.Context, cl *client.Client, spans []Span, each func(
 	wanted := slices.Clone(spans)
 	running.Go(func() {
 		defer close(r.responses)
-		_ = r.fetchAll(ctx, wanted) // the consumer meets the same trouble, and explains it
+		_ = r.fetchAll(ctx, wanted) // Read meets the same trouble, and explains it
 	})
 	running.Go(func() {
 		defer close(r.full)

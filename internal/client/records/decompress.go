@@ -19,42 +19,22 @@ const (
 	firstOutputBytes = 256 << 10
 )
 
-// ErrPostponed is a decompressor's error for a batch that it leaves to a later fetch. The consumer returns the records
-// before that batch, or this error if there are none, and asks for the batch again.
-var ErrPostponed = errors.New("the batch is left to the next fetch")
-
-// Decompress implements kgo.Decompressor.
-func (m *fetchMemory) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	return m.decompressor(m.decoded.Load() == 0).Decompress(src, codec)
-}
-
-// decompressor returns one that waits for memory, or one that returns ErrPostponed instead.
-func (m *fetchMemory) decompressor(wait bool) chargedDecompressor {
-	if wait {
-		return chargedDecompressor{memory: m, take: m.take, maxBytes: maxBatchBytes}
-	}
-	return chargedDecompressor{memory: m, take: m.takeOrPostpone, maxBytes: maxBatchBytes}
-}
-
 // chargedDecompressor charges for a batch and its records before it allocates them.
 type chargedDecompressor struct {
 	memory   *fetchMemory
-	take     func(bytes int64) error
 	maxBytes int
 }
 
 // Decompress implements kgo.Decompressor. It holds no output while it waits, and starts again afterwards.
 func (d chargedDecompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
 	m := d.memory
-	m.working.Add(1)
-	defer m.working.Add(-1)
 
 	// Most formats do not say how large their output is.
 	limit := min(max(firstOutputBytes, min(firstExpansion*len(src), len(src)+fetchBytes)), d.maxBytes)
 	var cost int64 // of the result, once it is known
 	for {
 		taken := int64(limit) + cost
-		if err := d.take(taken); err != nil {
+		if err := m.take(taken); err != nil {
 			return nil, err
 		}
 
@@ -78,7 +58,6 @@ func (d chargedDecompressor) Decompress(src []byte, codec kgo.CompressionCodecTy
 		output.Release()
 
 		m.credit.Add(int64(limit))
-		m.unpolled.Add(cost)
 		m.decoded.Add(cost)
 		return plain, nil
 	}
@@ -90,13 +69,13 @@ type BatchMemory struct{ chargedDecompressor }
 // NewBatchMemory returns a BatchMemory that charges the account of ctx, for batches of up to maxBytes.
 func NewBatchMemory(ctx context.Context, maxBytes int) BatchMemory {
 	m := newFetchMemory(ctx, func(error) {})
-	return BatchMemory{chargedDecompressor{memory: m, take: m.take, maxBytes: maxBytes}}
+	return BatchMemory{chargedDecompressor{memory: m, maxBytes: maxBytes}}
 }
 
 // Keep releases the memory of the last batch except for some bytes, which the caller must release from the account.
 func (b BatchMemory) Keep(bytes int64) error {
 	m := b.memory
-	m.credit.Add(m.unpolled.Swap(0))
+	m.credit.Add(m.takeDecoded())
 	defer m.dropCredit()
 
 	return m.take(bytes)

@@ -3,15 +3,14 @@ package records
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"net"
+	"runtime"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/process/budget"
 )
 
@@ -23,114 +22,175 @@ const (
 	headerBytes = 40
 	// fetchShare divides the budget. A small budget gets small fetches, so that many readers fit.
 	fetchShare = 256
-	// decodedShare divides the budget, and gives what a fetch should decode to. maxDecodedShare gives where decoding stops.
-	decodedShare    = 32
-	maxDecodedShare = 8
+	// chunkShare divides the budget, and gives what a reader decodes at a time. aheadShare gives the most that it may hold
+	// while it decodes more.
+	chunkShare = 64
+	aheadShare = 16
+	// A response gets credit for up to maxCreditBytes, and a share of the budget.
+	maxCreditBytes = 4 * chunkBytes
+	creditShare    = 8
 
 	// smallResponseBytes is the size up to which a response gets no credit.
 	smallResponseBytes = 16 << 10
 	// responseExpansion is how much larger a response of the smallest records is once it is decoded, without compression.
 	responseExpansion = 32
-	// responseTimeout is how long a response may take to arrive after it has waited for memory.
+	// responseTimeout is how long a response may take, with its wait for memory, and again after that.
 	responseTimeout = 30 * time.Second
 
 	fetchedRecords = "the records that it reads"
 )
 
-// fetchMemory charges a budget for what a consumer fetches: each response before it is read, and each batch before it is
-// decompressed. It waits for the memory of a response and of its first batch. It leaves further batches to the next fetch
-// instead, so that readers do not wait for each other with half of their records. A refusal ends the reading. It is safe
-// for concurrent use.
+// fetchMemory charges a budget for what a reader fetches: each response before it is read, and each batch before it is
+// decompressed. A response comes with credit for decoding it, so that readers do not fill the budget with responses and
+// then wait for each other. A refusal ends the reading. Without an account, nothing is charged. It is safe for concurrent use.
 type fetchMemory struct {
 	ctx     context.Context
 	account *budget.Account
-	refuse  context.CancelCauseFunc
-	sizer   FetchSizer
+	cancel  context.CancelCauseFunc // ends ctx
 
-	// credit is the bytes charged for decoding responses, and not yet used.
-	credit atomic.Int64
-	// unpolled is the bytes charged for records that have not been polled yet, and decoded their part in compressed batches.
-	unpolled, decoded atomic.Int64
-	// working counts the calls that wait or decompress.
-	working atomic.Int32
+	// All that is charged is in one of these.
+	credit    atomic.Int64 // for decoding, and not yet used
+	responses atomic.Int64
+	decoded   atomic.Int64 // for records, since takeDecoded
+
+	waiting atomic.Int32 // the responses that wait for memory
 }
 
-func newFetchMemory(ctx context.Context, refuse context.CancelCauseFunc) *fetchMemory {
-	return &fetchMemory{ctx: ctx, account: budget.FromContext(ctx), refuse: refuse}
+func newFetchMemory(ctx context.Context, cancel context.CancelCauseFunc) *fetchMemory {
+	return &fetchMemory{ctx: ctx, account: budget.FromContext(ctx), cancel: cancel}
 }
 
-// options returns the options that make a consumer charge its memory. It must connect as cl does.
+// options returns the options that make a client charge for its responses. It must connect as cl does.
 func (m *fetchMemory) options(cl *client.Client) []kgo.Opt {
 	if m.account == nil {
-		return []kgo.Opt{kgo.WithDecompressor(fetch.NewDecompressor())}
+		return nil
 	}
 
 	dial := cl.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
-	chargingDial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+	return []kgo.Opt{kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, network, addr)
 		if err != nil {
 			return nil, err
 		}
 		return &chargedConn{Conn: conn, memory: m}, nil
-	}
-
-	return []kgo.Opt{
-		kgo.Dialer(chargingDial),
-		kgo.WithDecompressor(m),
-		kgo.WithHooks(m),
-		kgo.FetchMaxBytes(m.maxFetchBytes()),
-	}
+	})}
 }
 
-func (m *fetchMemory) maxFetchBytes() int32 {
-	return int32(max(min(fetchBytes, m.account.Pool().Limit()/fetchShare), partitionBytes))
-}
-
-// resize makes a consumer ask for no more than it will decode.
-func (m *fetchMemory) resize(consumer *kgo.Client, perPartition int32) {
+// decompressor returns one that charges for batches, or nil if there is no budget.
+func (m *fetchMemory) decompressor() kgo.Decompressor {
 	if m.account == nil {
-		return
+		return nil
 	}
-
-	size := m.sizer.Size(m.account.Pool().Limit()/decodedShare, m.maxFetchBytes())
-	consumer.UpdateFetchMaxBytes(size, min(size, perPartition))
+	return chargedDecompressor{memory: m, maxBytes: maxBatchBytes}
 }
 
-// polled takes over the charges for the records that a poll has returned. Call release when they are processed. heldUp
-// says that records have arrived which the poll lacks.
-func (m *fetchMemory) polled(fetches kgo.Fetches) (release func(), heldUp bool) {
-	fetches.EachError(func(_ string, _ int32, err error) { heldUp = heldUp || errors.Is(err, ErrPostponed) })
-	if !heldUp && fetches.Empty() && m.working.Load() > 0 {
-		return func() {}, true
+// responseBytes returns how much to ask a broker for.
+func (m *fetchMemory) responseBytes() int {
+	if m.account == nil {
+		return fetchBytes
+	}
+	return int(max(min(fetchBytes, m.account.Pool().Limit()/fetchShare), partitionBytes))
+}
+
+// decoders returns how many goroutines may decode, and how many bytes of records each.
+func (m *fetchMemory) decoders() (count, bytes int) {
+	count = min(runtime.GOMAXPROCS(0), maxDecoders)
+	pool := m.account.Pool()
+	if pool == nil {
+		return count, chunkBytes
 	}
 
-	m.dropCredit()
-	m.decoded.Store(0)
-	bytes := m.unpolled.Swap(0)
-	return func() { m.account.Release(bytes) }, heldUp
+	share := int(max(pool.Limit()/chunkShare, 1))
+	if pool.Scarce() || share < 2*chunkBytes {
+		return 1, min(share, chunkBytes)
+	}
+	return min(count, share/chunkBytes), chunkBytes
 }
+
+// allowsReadAhead reports whether a reader that holds some bytes of records may decode more.
+func (m *fetchMemory) allowsReadAhead(held int64) bool {
+	pool := m.account.Pool()
+	return pool == nil || !pool.Scarce() && held <= pool.Limit()/aheadShare
+}
+
+// isWaiting reports whether a response has arrived, and waits for memory.
+func (m *fetchMemory) isWaiting() bool { return m.waiting.Load() > 0 }
 
 // admit waits for the memory of a response, and for credit to decode it.
 func (m *fetchMemory) admit(bytes int64) (err error) {
-	m.working.Add(1)
-	defer m.working.Add(-1)
+	m.waiting.Add(1)
+	defer m.waiting.Add(-1)
 
 	var credit int64
 	if bytes <= smallResponseBytes {
 		err = m.account.Await(m.ctx, fetchedRecords, bytes)
 	} else {
-		m.dropCredit()
-		wanted := min(responseExpansion*bytes, m.account.Pool().Limit()/maxDecodedShare)
-		credit, err = m.account.AwaitStart(m.ctx, fetchedRecords, bytes, wanted)
+		wanted := min(responseExpansion*bytes, maxCreditBytes, m.account.Pool().Limit()/creditShare)
+		credit, err = m.account.AwaitStart(m.ctx, fetchedRecords, bytes, max(wanted-m.credit.Load(), 0))
 	}
 	if err != nil {
-		m.refuse(err)
+		m.cancel(err)
 		return err
 	}
 
 	m.credit.Add(credit)
-	m.unpolled.Add(bytes)
+	m.responses.Add(bytes)
 	return nil
+}
+
+// settle releases the responses that are done, given the bytes that the fetcher holds and whether records are on their way.
+// Records refer to their response, so one more stays charged until the reader has nothing left.
+func (m *fetchMemory) settle(held int, hasChunks bool) {
+	if m.account == nil {
+		return
+	}
+
+	needed := int64(held)
+	if held > 0 || hasChunks {
+		needed += int64(m.responseBytes())
+	}
+
+	// A response that is still arriving is charged but not held. If it loses its charge here, the next call restores that.
+	charged := m.responses.Load()
+	switch {
+	case charged > needed:
+		m.responses.Add(needed - charged)
+		m.account.Release(charged - needed)
+	case charged < int64(held) && m.tryTake(int64(held)-charged):
+		m.responses.Add(int64(held) - charged)
+	}
+
+	if needed == 0 {
+		m.dropCredit()
+	}
+}
+
+// chargeRecords charges for those records that the decompressor has not seen. It returns the memory of all.
+func (m *fetchMemory) chargeRecords(records []*kgo.Record) (bytes int) {
+	var uncharged int64
+	for _, r := range records {
+		bytes += int(Size(r))
+		if r.Attrs.CompressionType() == 0 {
+			uncharged += int64(recordBytes + headerBytes*len(r.Headers)) // their bytes are part of the response
+		}
+	}
+
+	if m.account != nil && uncharged > 0 && m.take(uncharged) == nil { // a refusal ends the reading
+		m.decoded.Add(uncharged)
+	}
+	return bytes
+}
+
+// takeDecoded returns what has been charged for records since the last call. The caller passes it to reuse when they are done.
+func (m *fetchMemory) takeDecoded() int64 { return m.decoded.Swap(0) }
+
+// reuse turns the charge for records into credit for the next ones, and releases what exceeds the limit for that.
+func (m *fetchMemory) reuse(bytes int64) {
+	credit := m.credit.Swap(0) + bytes
+	kept := min(credit, maxCreditBytes)
+
+	m.credit.Add(kept)
+	m.account.Release(credit - kept)
 }
 
 // tryTake gets bytes from the credit or else from the pool, without waiting.
@@ -151,48 +211,17 @@ func (m *fetchMemory) take(bytes int64) error {
 		return nil
 	}
 
-	m.working.Add(1)
-	defer m.working.Add(-1)
-
 	m.dropCredit()
 	err := m.account.Await(m.ctx, fetchedRecords, bytes)
 	if err != nil {
-		m.refuse(err)
+		m.cancel(err)
 	}
 	return err
-}
-
-// takeOrPostpone is take for a batch that can be fetched again.
-func (m *fetchMemory) takeOrPostpone(bytes int64) error {
-	share := int64(maxDecodedShare)
-	pool := m.account.Pool()
-	if pool.Contended() {
-		share = decodedShare
-	}
-
-	if m.decoded.Load() > pool.Limit()/share || !m.tryTake(bytes) {
-		return ErrPostponed
-	}
-	return nil
 }
 
 func (m *fetchMemory) dropCredit() {
 	if m.credit.Load() > 0 {
 		m.account.Release(m.credit.Swap(0))
-	}
-}
-
-// OnFetchRecordBuffered implements kgo.HookFetchRecordBuffered. The response is decoded, and its poll may be far off.
-func (m *fetchMemory) OnFetchRecordBuffered(*kgo.Record) { m.dropCredit() }
-
-// OnFetchBatchRead implements kgo.HookFetchBatchRead. The library has no earlier hook for an uncompressed batch, but the
-// credit of the response is meant for its records.
-func (m *fetchMemory) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, batch kgo.FetchBatchMetrics) {
-	m.sizer.Observe(batch)
-
-	bytes := int64(batch.NumRecords) * recordBytes
-	if batch.CompressionType == 0 && (m.tryTake(bytes) || m.take(bytes) == nil) { // a refusal ends the reading
-		m.unpolled.Add(bytes)
 	}
 }
 

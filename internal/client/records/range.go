@@ -1,4 +1,4 @@
-// Package records searches, reads and writes the records of topics, and formats and parses them as text.
+// Package records reads and writes the records of topics, and formats and parses them as text.
 package records
 
 import (

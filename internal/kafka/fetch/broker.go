@@ -13,7 +13,7 @@ import (
 
 // fetchFrom fetches for the cursors that read from a broker, until ctx ends.
 func (f *Fetcher) fetchFrom(ctx context.Context, broker int32, changed <-chan struct{}) {
-	l := &link{broker: broker, timeout: requestTimeout}
+	l := &link{broker: broker, timeout: f.o.RequestTimeout}
 	lastBusy := time.Now()
 	for round := 0; ctx.Err() == nil; round++ {
 		cursors, positions, lim := f.nextRequest(broker, round)
@@ -47,6 +47,7 @@ func (f *Fetcher) nextRequest(broker int32, round int) (cursors []*Cursor, posit
 		maxBytes:       int32(min(max(f.o.MemoryBytes/2, minResponseBytes), maxResponseBytes)),
 		partitionBytes: f.o.PartitionBytes,
 		wait:           cmp.Or(f.o.MaxWait, maxWait),
+		uncommitted:    f.o.Uncommitted,
 	}
 
 	f.mu.Lock()
@@ -59,7 +60,7 @@ func (f *Fetcher) nextRequest(broker int32, round int) (cursors []*Cursor, posit
 	for i := range f.cursors {
 		c := f.cursors[(i+round)%len(f.cursors)] // in turns, because the first partitions get the room in a response
 		switch {
-		case c.at.broker() != broker, c.status.Err != nil:
+		case c.at.broker() != broker, c.status.Err != nil, c.at.next >= c.end:
 		case c.hasRoom():
 			cursors = append(cursors, c)
 			positions = append(positions, c.at)
@@ -89,6 +90,14 @@ func (f *Fetcher) request(
 		return false, false
 	}
 
+	moved = f.handOut(cursors, positions, results, err != nil, began)
+	examineEmpty(ctx, f.cl.Broker(int(l.broker)), cursors, results, began)
+	return moved, err == nil
+}
+
+// handOut gives the cursors the results of a request that was sent at a time, and may have failed as a whole. It reports
+// whether any cursor has moved.
+func (f *Fetcher) handOut(cursors []*Cursor, positions []position, results []result, failed bool, began time.Time) (moved bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
@@ -107,7 +116,7 @@ func (f *Fetcher) request(
 		case c.at.replica != noLeader: // only the leader's errors count
 			f.replicaFailed = time.Now()
 			c.readFrom(noLeader)
-		case err != nil, kerr.IsRetriable(r.err) && !errors.Is(r.err, kerr.CorruptMessage):
+		case failed, kerr.IsRetriable(r.err) && !errors.Is(r.err, kerr.CorruptMessage):
 			c.at.advance(r)
 			c.delay(r.err, began)
 			cadence.Wake(f.lookup)
@@ -116,7 +125,7 @@ func (f *Fetcher) request(
 		}
 	}
 
-	return moved, err == nil
+	return moved
 }
 
 // readFrom sends the cursor to a replica, or back to its leader.
@@ -136,11 +145,34 @@ func (c *Cursor) deliver(r result, at time.Time) bool {
 		f.starving = false
 	}
 
-	if moved || c.status.At.IsZero() || c.status.Stall != nil || r.data.LastStableOffset != c.status.End {
+	status := Batch{End: r.data.LastStableOffset, HighWatermark: r.data.HighWatermark, At: at}
+	if f.o.Uncommitted {
+		status.End = r.data.HighWatermark
+	}
+
+	isBehind := !moved && c.at.next < status.End
+	switch {
+	case !isBehind:
+		c.examineAt = time.Time{}
+	case c.examineAt.IsZero():
+		c.examineAt = at.Add(examineAfter)
+	}
+
+	// A response without a batch does not show that the store answers again.
+	if _, waitsForStore := errors.AsType[*StoreError](c.delayed); waitsForStore && isBehind {
+		status.Stall = c.status.Stall
+	} else {
+		c.delayed = nil
+	}
+	if c.delayed != nil && status.Stall == nil && time.Since(c.delayedSince) >= f.o.StallTime {
+		cadence.Wake(f.lookup) // Run marks the stalls
+	}
+
+	recovered := c.status.Stall != nil && status.Stall == nil
+	if moved || recovered || c.status.At.IsZero() || status.End != c.status.End {
 		cadence.Wake(c.ready)
 	}
 
-	c.status = Batch{End: r.data.LastStableOffset, HighWatermark: r.data.HighWatermark, At: at}
-	c.delayed = nil
+	c.status = status
 	return moved
 }

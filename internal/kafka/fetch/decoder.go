@@ -41,15 +41,15 @@ type decoder struct {
 }
 
 // completeBatches cuts off a batch that a response has truncated. It returns the offset after the others, or 0 if there are none,
-// and the leader epoch of the last.
+// and the leader epoch of the last. A malformed header is an error only if it comes first, so that the batches before it are read.
 func completeBatches(data []byte) (complete []byte, next int64, epoch int32, err error) {
 	rest := data
 	for len(rest) >= record.PeekSize {
 		size, err := record.Peek(rest)
-		if err != nil {
+		if err != nil && len(rest) == len(data) {
 			return nil, 0, 0, err
 		}
-		if size > len(rest) {
+		if err != nil || size > len(rest) {
 			break
 		}
 

@@ -56,3 +56,17 @@ func (e *TruncatedError) Error() string {
 
 	return fmt.Sprintf("the partition has lost offsets %d to %d, which were already read", e.Lost, e.Offset-1)
 }
+
+// UnreadableError says that the next batch has arrived, and cannot be decoded.
+type UnreadableError struct {
+	// Next is the offset after the batch, as far as its header tells.
+	Next int64
+	// Err is what is wrong with it.
+	Err error
+}
+
+// Error says what is wrong.
+func (e *UnreadableError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *UnreadableError) Unwrap() error { return e.Err }

@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// copyBytes is the memory of a decoded record without its contents.
-	copyBytes = 200
+	// copyBytes and headerBytes are the memory of a decoded record and header, without their contents.
+	copyBytes   = 200
+	headerBytes = 40
 	// minWindowBytes is the least that a cursor keeps of a decompressed batch.
 	minWindowBytes = 32 << 10
 	// A window grows up to maxWindowBytes, so that a large batch is decompressed only about maxPasses times.

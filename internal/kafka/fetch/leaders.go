@@ -58,9 +58,11 @@ func (f *Fetcher) findLeaders(ctx context.Context, asking *kgo.Client) (started 
 	f.mu.Lock()
 	cursors := slices.DeleteFunc(slices.Clone(f.cursors), func(c *Cursor) bool { return c.status.Err != nil })
 	q := kmsg.NewPtrMetadataRequest()
+	described := map[string]*kmsg.MetadataResponseTopic{}
 	for _, c := range cursors {
 		name := c.at.topic.Name
-		if !slices.ContainsFunc(q.Topics, func(t kmsg.MetadataRequestTopic) bool { return *t.Topic == name }) {
+		if _, asked := described[name]; !asked {
+			described[name] = nil
 			q.Topics = append(q.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 		}
 	}
@@ -75,6 +77,13 @@ func (f *Fetcher) findLeaders(ctx context.Context, asking *kgo.Client) (started 
 
 	began := time.Now()
 	resp, err := q.RequestWith(ctx, asking)
+	if err == nil {
+		for i, t := range resp.Topics {
+			if t.Topic != nil {
+				described[*t.Topic] = &resp.Topics[i]
+			}
+		}
+	}
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -87,7 +96,7 @@ func (f *Fetcher) findLeaders(ctx context.Context, asking *kgo.Client) (started 
 
 		reason := err
 		if err == nil {
-			reason = c.locate(resp)
+			reason = c.locate(described[c.at.topic.Name])
 		}
 
 		switch leader := c.at.broker(); {
@@ -107,16 +116,13 @@ func (f *Fetcher) findLeaders(ctx context.Context, asking *kgo.Client) (started 
 	return started
 }
 
-// locate returns why a response has no leader for the cursor. It ends the cursor if its topic has changed.
-func (c *Cursor) locate(resp *kmsg.MetadataResponse) error {
-	i := slices.IndexFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool {
-		return t.Topic != nil && *t.Topic == c.at.topic.Name
-	})
-	if i < 0 {
+// locate returns why a topic's description, which may be nil, has no leader for the cursor. It ends the cursor if the topic has
+// changed.
+func (c *Cursor) locate(topic *kmsg.MetadataResponseTopic) error {
+	if topic == nil {
 		return kerr.UnknownTopicOrPartition
 	}
 
-	topic := &resp.Topics[i]
 	if err := kerr.ErrorForCode(topic.ErrorCode); err != nil {
 		if errors.Is(err, kerr.TopicAuthorizationFailed) {
 			c.fail(err)
@@ -124,6 +130,7 @@ func (c *Cursor) locate(resp *kmsg.MetadataResponse) error {
 		return err
 	}
 
+	c.at.topic.ID = cmp.Or(c.at.topic.ID, topic.TopicID)
 	if err := c.at.topic.compare(topic); err != nil {
 		c.fail(err)
 		return err
@@ -138,7 +145,7 @@ func (f *Fetcher) markStalls() (first error) {
 	defer f.mu.Unlock()
 
 	for _, c := range f.cursors {
-		if c.delayed == nil || c.status.Err != nil || time.Since(c.delayedSince) < stallTime {
+		if c.delayed == nil || c.status.Err != nil || time.Since(c.delayedSince) < f.o.StallTime {
 			continue
 		}
 

@@ -42,6 +42,7 @@ type limits struct {
 	maxBytes, partitionBytes int32
 	wait                     time.Duration
 	rack                     string // lets the leader name a closer replica
+	uncommitted              bool
 }
 
 // fetch returns a result for each position. If the request fails, all have its error.
@@ -74,9 +75,10 @@ func (l *link) fetchOnce(ctx context.Context, broker *kgo.Broker, positions []po
 	defer cancel()
 
 	results := make([]result, len(positions))
+	index := indexResponse(resp)
 	idle := true
 	for i := range positions {
-		results[i] = positions[i].resultIn(ctx, broker, resp)
+		results[i] = positions[i].resultIn(ctx, broker, index)
 		idle = idle && results[i].err == nil && results[i].next <= positions[i].next
 	}
 
@@ -100,7 +102,6 @@ func (l *link) exchange(ctx context.Context, broker *kgo.Broker, positions []pos
 
 	timeout := l.timeout << l.slowdowns
 	q := newRequest(positions, lim)
-	q.IsolationLevel = readCommitted
 	if l.slowdowns > 0 {
 		q.MaxBytes = min(q.MaxBytes, max(q.MaxBytes>>(2*l.slowdowns), minSlowBytes))
 
@@ -148,20 +149,24 @@ func (l *link) speedUp(took, timeout time.Duration) {
 	}
 }
 
-// newRequest returns a request for uncommitted records.
 func newRequest(positions []position, lim limits) *kmsg.FetchRequest {
 	q := kmsg.NewPtrFetchRequest()
 	q.MaxBytes = lim.maxBytes
 	q.Rack = lim.rack
+	if !lim.uncommitted {
+		q.IsolationLevel = readCommitted
+	}
 	if lim.wait > 0 {
 		q.MinBytes = 1
 		q.MaxWaitMillis = int32(lim.wait.Milliseconds())
 	}
 
+	topics := map[string]int{} // their indexes in the request
 	for _, p := range positions {
-		t := slices.IndexFunc(q.Topics, func(t kmsg.FetchRequestTopic) bool { return t.Topic == p.topic.Name })
-		if t < 0 {
+		t, found := topics[p.topic.Name]
+		if !found {
 			t = len(q.Topics)
+			topics[p.topic.Name] = t
 			q.Topics = append(q.Topics, kmsg.FetchRequestTopic{Topic: p.topic.Name, TopicID: p.topic.ID})
 		}
 

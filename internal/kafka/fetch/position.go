@@ -96,6 +96,12 @@ func (p *position) fetchedEpoch() int32 {
 	return p.lastEpoch
 }
 
+func (p *position) seek(offset int64) {
+	p.next = offset
+	p.outage = nil
+	p.forgetEpochs()
+}
+
 func (p *position) forgetEpochs() {
 	p.lastEpoch = noEpoch
 	p.seenEpoch = noEpoch
@@ -103,7 +109,8 @@ func (p *position) forgetEpochs() {
 
 // locate takes the leader from a topic's metadata, unless it knows a newer one.
 func (p *position) locate(topic *kmsg.MetadataResponseTopic) error {
-	for _, partition := range topic.Partitions {
+	for i := range topic.Partitions {
+		partition := &topic.Partitions[i]
 		if partition.Partition != p.partition {
 			continue
 		}
@@ -155,8 +162,8 @@ func (p *position) advance(r result) (moved bool) {
 }
 
 // resultIn returns the position's part of a response from broker, which it may ask why an offset is out of range.
-func (p *position) resultIn(ctx context.Context, broker kmsg.Requestor, resp *kmsg.FetchResponse) result {
-	data := p.partitionIn(resp)
+func (p *position) resultIn(ctx context.Context, broker kmsg.Requestor, resp responseIndex) result {
+	data := resp.find(p)
 	if data == nil {
 		return result{err: fmt.Errorf("the broker's response lacks the partition: %w", kerr.NotLeaderForPartition)}
 	}
@@ -183,6 +190,9 @@ func (p *position) resultIn(ctx context.Context, broker kmsg.Requestor, resp *km
 
 	r := result{data: data}
 	data.RecordBatches, r.next, r.lastEpoch, r.err = completeBatches(data.RecordBatches)
+	if r.err != nil {
+		return result{err: &UnreadableError{Next: p.next + 1, Err: r.err}}
+	}
 	if r.next <= p.next {
 		r.next = p.next
 		r.lastEpoch = p.lastEpoch
@@ -191,21 +201,49 @@ func (p *position) resultIn(ctx context.Context, broker kmsg.Requestor, resp *km
 	return r
 }
 
-// partitionIn returns the position's part of a response, or nil.
-func (p *position) partitionIn(resp *kmsg.FetchResponse) *kmsg.FetchResponseTopicPartition {
-	for _, t := range resp.Topics {
-		if t.Topic != p.topic.Name && (resp.Version < 13 || t.TopicID != p.topic.ID) {
-			continue
-		}
+// responseIndex finds the partitions of a response, which may have thousands.
+type responseIndex struct {
+	byID       bool
+	partitions map[responseKey]*kmsg.FetchResponseTopicPartition
+}
 
-		for _, partition := range t.Partitions {
-			if partition.Partition == p.partition {
-				return &partition // a copy, which does not keep the other partitions in memory
-			}
+// responseKey has either the name of a topic or its id, as the response does.
+type responseKey struct {
+	name      string
+	id        [16]byte
+	partition int32
+}
+
+func indexResponse(resp *kmsg.FetchResponse) responseIndex {
+	index := responseIndex{
+		byID:       resp.Version > lastVersionWithNames,
+		partitions: map[responseKey]*kmsg.FetchResponseTopicPartition{},
+	}
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			index.partitions[index.key(t.Topic, t.TopicID, t.Partitions[i].Partition)] = &t.Partitions[i]
 		}
 	}
 
-	return nil
+	return index
+}
+
+func (index responseIndex) key(name string, id [16]byte, partition int32) responseKey {
+	if index.byID {
+		return responseKey{id: id, partition: partition}
+	}
+
+	return responseKey{name: name, partition: partition}
+}
+
+// find returns a position's part of the response, or nil.
+func (index responseIndex) find(p *position) *kmsg.FetchResponseTopicPartition {
+	found := index.partitions[index.key(p.topic.Name, p.topic.ID, p.partition)]
+	if found == nil {
+		return nil
+	}
+
+	return new(*found) // a copy, which does not keep the other partitions in memory
 }
 
 // outOfRange finds out on which side of the log the next offset is.

@@ -26,10 +26,8 @@ type Probe struct {
 // Send returns the partition's part of the leader's response as it is, with its error code.
 func (p Probe) Send(ctx context.Context, leader kmsg.Requestor) (*kmsg.FetchResponseTopicPartition, error) {
 	at := newPosition(p.Topic, p.Partition, p.Offset)
-	q := newRequest([]position{at}, limits{maxBytes: p.MaxBytes, partitionBytes: p.MaxBytes, wait: p.Wait})
-	if p.Committed {
-		q.IsolationLevel = readCommitted
-	}
+	lim := limits{maxBytes: p.MaxBytes, partitionBytes: p.MaxBytes, wait: p.Wait, uncommitted: !p.Committed}
+	q := newRequest([]position{at}, lim)
 
 	resp, err := Send(ctx, leader, q)
 	if err != nil {
@@ -39,7 +37,7 @@ func (p Probe) Send(ctx context.Context, leader kmsg.Requestor) (*kmsg.FetchResp
 		return nil, err
 	}
 
-	data := at.partitionIn(resp)
+	data := indexResponse(resp).find(&at)
 	if data == nil {
 		return nil, errors.New("the broker's response lacks the partition")
 	}

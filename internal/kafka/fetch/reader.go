@@ -73,12 +73,7 @@ func (r *Reader) Partitions() int32 { return r.topic.Partitions }
 func (r *Reader) Offset(partition int32) int64 { return r.positions[partition].next }
 
 // Seek sets the next offset of a partition.
-func (r *Reader) Seek(partition int32, offset int64) {
-	p := &r.positions[partition]
-	p.next = offset
-	p.outage = nil
-	p.forgetEpochs()
-}
+func (r *Reader) Seek(partition int32, offset int64) { r.positions[partition].seek(offset) }
 
 // Fetch fetches some partitions once, and passes a batch for each to apply. Each leader waits up to wait for records. Fetch stops
 // at the first error, which may wrap ErrSlow, a *TrimmedError or a *TruncatedError. The last two last until Seek.

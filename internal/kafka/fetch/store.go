@@ -22,6 +22,8 @@ type StoreError struct {
 	Offset, LocalStart int64
 	// Since is when the reader first got the error.
 	Since time.Time
+	// Silent says that the broker reports no error, and sends no records either.
+	Silent bool
 }
 
 // Error names the offsets and the time.
@@ -54,10 +56,9 @@ func (p Probe) OnlyInStore(ctx context.Context, leader kmsg.Requestor) bool {
 	return err == nil && p.Offset < start
 }
 
-// MayBeLoading reports whether the store has the probe's offset, or the leader cannot say that now. Then an empty
-// response does not prove that there are no records: the leader may still be loading them.
-func (p Probe) MayBeLoading(ctx context.Context, leader kmsg.Requestor) bool {
-	at := newPosition(p.Topic, p.Partition, p.Offset)
-	last, err := at.listOffset(ctx, leader, latestTiered)
-	return kerr.IsRetriable(err) || err == nil && p.Offset <= last
+// mayBeLoading reports whether the store has the next offset, or the broker cannot say that now. Then an empty
+// response does not prove that there are no records: the broker may still be loading them.
+func (p *position) mayBeLoading(ctx context.Context, broker kmsg.Requestor) bool {
+	last, err := p.listOffset(ctx, broker, latestTiered)
+	return kerr.IsRetriable(err) || err == nil && p.next <= last
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/match"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/foundation/config"
@@ -23,7 +24,7 @@ type search struct {
 	partitions []int32
 	rng        records.Range
 	committed  bool
-	matcher    *records.Matcher // nil selects all
+	matcher    *match.Matcher // nil selects all
 	decoder    *recordDecoder
 	columns    []string // paths of fields in the values
 	spans      []records.Span
@@ -104,8 +105,8 @@ func (q *request) chargePattern(mode, text string) error {
 }
 
 // compile returns nil if there is no text. Plain text matches in any case.
-func compile(mode, text string) (*records.Matcher, error) {
-	pattern, known := map[string]records.Pattern{
+func compile(mode, text string) (*match.Matcher, error) {
+	pattern, known := map[string]match.Pattern{
 		"": {Text: text, IgnoreCase: true}, "regex": {Text: text, Regex: true}, "cel": {CEL: text},
 	}[mode]
 	if !known {

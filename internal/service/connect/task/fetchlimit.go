@@ -25,12 +25,16 @@ const (
 	checkFetchBytes = 1 << 20
 )
 
+// errPostponed is a decompressor's error for a batch that it leaves to a later fetch. The consumer returns the records
+// before that batch, or this error if there are none, and asks for the batch again.
+var errPostponed = errors.New("the batch is left to the next fetch")
+
 // fetchLimit is a consumer's decompressor and hook. It keeps what a response expands to within the task's share of the
 // memory, except for its first batch. If that alone is larger, it is charged to the budget. It is safe for concurrent use.
 type fetchLimit struct {
 	fetchBytes func() int64 // may be nil
 	large      largeBatches
-	sizer      records.FetchSizer
+	sizer      fetchSizer
 	// room is what the latest response may still decode to.
 	room atomic.Int64
 }
@@ -58,16 +62,16 @@ func (l *fetchLimit) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ t
 
 // OnFetchBatchRead implements kgo.HookFetchBatchRead.
 func (l *fetchLimit) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, batch kgo.FetchBatchMetrics) {
-	l.sizer.Observe(batch)
+	l.sizer.observe(batch)
 	if batch.CompressionType != 0 && batch.NumRecords > 0 {
-		l.room.Add(-records.DecodedSize(batch))
+		l.room.Add(-decodedSize(batch))
 	}
 }
 
 // Decompress implements kgo.Decompressor.
 func (l *fetchLimit) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
 	if l.room.Load() < 0 {
-		return nil, records.ErrPostponed
+		return nil, errPostponed
 	}
 
 	plain, missing, err := l.expand(src, codec, l.large.tryTake)
@@ -77,7 +81,7 @@ func (l *fetchLimit) Decompress(src []byte, codec kgo.CompressionCodecType) ([]b
 
 	// It holds no output while it waits, and starts again afterwards.
 	if !l.large.await(missing) {
-		return nil, records.ErrPostponed
+		return nil, errPostponed
 	}
 	plain, _, err = l.expand(src, codec, func(int64) bool { return true })
 	return plain, err
@@ -106,7 +110,7 @@ func (s *sink) fetchLimiter(cl *kgo.Client) func() {
 
 	return func() {
 		share := s.fetches.share()
-		size := s.fetches.sizer.Size(usualExpansion*share, most)
+		size := s.fetches.sizer.size(usualExpansion*share, most)
 		if !configured {
 			size = min(size, int32(share))
 		}

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/process/budget"
 )
 
@@ -28,7 +27,7 @@ func TestSinksTakeTurnsWithLargeBatchesAndReportAStall(t *testing.T) {
 
 		stuck.large.polled(1)()
 		for range maxMissedTurns + 1 {
-			if err := read(other, 90_000); !errors.Is(err, records.ErrPostponed) {
+			if err := read(other, 90_000); !errors.Is(err, errPostponed) {
 				t.Fatalf("beside another large batch: %v", err)
 			}
 		}

@@ -17,7 +17,6 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/kafka/loss"
 	"github.com/klamm/klamm/internal/kafka/member"
 	"github.com/klamm/klamm/internal/process/budget"
@@ -210,7 +209,7 @@ func (s *sink) fetchError(cl *kgo.Client, fetches kgo.Fetches) error {
 		if errors.Is(f.Err, context.DeadlineExceeded) || errors.Is(f.Err, context.Canceled) {
 			continue
 		}
-		if errors.Is(f.Err, records.ErrPostponed) {
+		if errors.Is(f.Err, errPostponed) {
 			continue
 		}
 		if errors.Is(f.Err, kerr.OffsetOutOfRange) {

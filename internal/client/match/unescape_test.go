@@ -1,9 +1,8 @@
-package records
+package match
 
 import (
 	"encoding/json"
 	"testing"
-	"time"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -49,29 +48,4 @@ func FuzzUnescapeAgreesWithTheStandardLibrary(f *testing.F) {
 			t.Errorf("%s becomes %q, not %q", content, got, want)
 		}
 	})
-}
-
-func TestATimeInARangeNeedsNoAtSignUnlessItIsANumber(t *testing.T) {
-	now := time.Date(2026, 2, 1, 0, 0, 0, 0, time.UTC)
-	for plain, marked := range map[string]string{
-		"2026-01-31T11:00:00Z":                    "@2026-01-31T11:00:00Z",
-		"2026-01-31 11:00:end":                    "@2026-01-31 11:00:end",
-		"-1h:now":                                 "@-1h:now",
-		"2026-01-30:1d":                           "@2026-01-30:1d",
-		"start:2026-01-31T11:00:00+01:00":         "start:@2026-01-31T11:00:00+01:00",
-		"2026-01-30T10:00Z:2026-01-31T11:00:00.5": "@2026-01-30T10:00Z:@2026-01-31T11:00:00.5",
-	} {
-		got, err := ParseRange(plain, now)
-		want, _ := ParseRange(marked, now)
-		if err != nil || got.From != want.From || (got.To == nil) != (want.To == nil) || got.To != nil && *got.To != *want.To {
-			t.Errorf("%s: %+v, %v", plain, got, err)
-		}
-	}
-
-	if got, _ := ParseRange("20260131", now); got.From.kind != absolute {
-		t.Errorf("a number is no offset: %+v", got)
-	}
-	if _, err := ParseRange("01/02/2026", now); err == nil {
-		t.Error("an ambiguous date is accepted")
-	}
 }

@@ -1,4 +1,6 @@
-package records
+// Package match selects records by text, a regular expression or a CEL expression. It is separate from package records,
+// so that programs that only read records do not link CEL.
+package match
 
 import (
 	"bytes"
