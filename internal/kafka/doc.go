@@ -9,7 +9,8 @@
 //   - fetch: the one reader that sends Fetch requests itself; reports a recreated topic, added partitions, trimmed or
 //     truncated logs, and slow links (fetcher.go, link.go)
 //   - produce: the one transactional producer, which encodes records straight into batches and sends Produce requests
-//     itself; splits refused batches, and adapts to quotas (writer.go, sender.go, quota.go)
+//     itself; splits refused batches, and adapts to quotas; also sends batches that others have encoded (writer.go, sender.go,
+//     send.go)
 //   - kgotxn: ends a transaction of franz-go's own producer safely, for tools and tests (end.go)
 //   - member: a member of a classic group whose protocol belongs to the caller (classic.go, stay.go)
 //   - sharemember: a member of a share group that fetches while it holds records (member.go, lease.go)

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,9 +20,9 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/kafka/produce"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
-	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 // keeper writes records to an empty topic at the offsets that they have. Meanwhile the topic is a mirror topic, whose mirror
@@ -334,12 +333,12 @@ func (k *keeper) attempt(ctx context.Context, due map[int32]*keptPartition, buil
 		return k.refuse("the same command, which begins again", "it was deleted in the meantime")
 	}
 
-	byLeader := map[int32][]kmsg.ProduceRequestTopicPartition{}
+	byLeader := map[int32][]produce.Append{}
 	ends := map[int32]int64{}
 	for index, p := range due {
-		part := kmsg.ProduceRequestTopicPartition{Partition: index}
-		part.UnknownTags.Set(tagged.MirrorAppend, mirroring.Append{Mirror: k.name, End: p.end, Start: p.start}.Encode(nil))
-		if part.Records, ends[index], err = build(p); err != nil {
+		part := produce.Append{Topic: topic.Topic, TopicID: topic.ID, Partition: index}
+		part.Mirror = &mirroring.Append{Mirror: k.name, End: p.end, Start: p.start}
+		if part.Batches, ends[index], err = build(p); err != nil {
 			return failure.Wrap(err, "could not compress the records")
 		}
 
@@ -348,7 +347,18 @@ func (k *keeper) attempt(ctx context.Context, due map[int32]*keptPartition, buil
 	}
 
 	for leader, parts := range byLeader {
-		for index, verdict := range k.send(ctx, topic, leader, parts) {
+		request := produce.Request{Appends: parts, Timeout: k.to.cl.Timeout}
+		response, failed := request.Send(ctx, k.to.cl.Broker(int(leader)))
+
+		for i, part := range parts {
+			index, verdict := part.Partition, failed
+			if failed == nil {
+				verdict = response.Answers[i].Explained()
+			}
+			if errors.Is(verdict, produce.ErrNoAnswer) {
+				verdict = errors.New("the leader has not confirmed the records; use acks=all")
+			}
+
 			p := due[index]
 			switch {
 			case verdict == nil:
@@ -365,36 +375,6 @@ func (k *keeper) attempt(ctx context.Context, due map[int32]*keptPartition, buil
 		}
 	}
 	return err
-}
-
-// send returns the verdict of a leader for each partition.
-func (k *keeper) send(ctx context.Context, topic kadm.TopicDetail, leader int32,
-	parts []kmsg.ProduceRequestTopicPartition) map[int32]error {
-	request := kmsg.NewPtrProduceRequest()
-	request.Acks, request.TimeoutMillis = -1, int32(k.to.cl.Timeout.Milliseconds())
-	request.Topics = []kmsg.ProduceRequestTopic{{Topic: topic.Topic, TopicID: topic.ID, Partitions: parts}}
-	response, err := request.RequestWith(ctx, k.to.cl.Broker(int(leader)))
-
-	verdicts := map[int32]error{}
-	for _, part := range parts {
-		verdicts[part.Partition] = cmp.Or(err, errors.New("the leader has not confirmed the records; use acks=all"))
-	}
-	if err != nil {
-		return verdicts
-	}
-
-	for _, t := range response.Topics {
-		for _, answer := range t.Partitions {
-			verdict := kerr.ErrorForCode(answer.ErrorCode)
-			if verdict != nil && answer.ErrorMessage != nil {
-				verdict = fmt.Errorf("%w: %s", verdict, *answer.ErrorMessage)
-			}
-			if _, asked := verdicts[answer.Partition]; asked {
-				verdicts[answer.Partition] = verdict
-			}
-		}
-	}
-	return verdicts
 }
 
 // relocate finds the end of a log that does not end where it should.

@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/kafka/produce"
 	"github.com/klamm/klamm/internal/kafka/release"
 	"github.com/klamm/klamm/internal/kafka/smallcluster"
 	"github.com/klamm/klamm/internal/protocol/copying"
@@ -69,7 +70,7 @@ func write(ctx context.Context, cl *kgo.Client, changes []change) error {
 			return err
 		}
 
-		return produce(ctx, cl, topic, batch)
+		return send(ctx, cl, topic, batch)
 	})
 }
 
@@ -81,30 +82,19 @@ func create(ctx context.Context, cl *kgo.Client) error {
 	return err
 }
 
-// produce sends the request itself, because the job's client may be transactional, or have a partitioner of its own.
-func produce(ctx context.Context, cl *kgo.Client, topic *kmsg.MetadataResponseTopic, batch []byte) error {
+// send bypasses the producer of the job's client, which may be transactional, or have a partitioner of its own.
+func send(ctx context.Context, cl *kgo.Client, topic *kmsg.MetadataResponseTopic, batch []byte) error {
 	leader := firstPartition(topic).Leader
 	if leader < 0 {
 		return kerr.LeaderNotAvailable
 	}
 
-	request := kmsg.NewPtrProduceRequest()
-	request.Acks = -1
-	request.TimeoutMillis = int32(requestTimeout.Milliseconds())
-	request.Topics = []kmsg.ProduceRequestTopic{{
-		Topic:      TopicName,
-		TopicID:    topic.TopicID,
-		Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}},
-	}}
-
-	response, err := request.RequestWith(ctx, cl.Broker(int(leader)))
+	appends := []produce.Append{{Topic: TopicName, TopicID: topic.TopicID, Batches: batch}}
+	response, err := produce.Request{Appends: appends, Timeout: requestTimeout}.Send(ctx, cl.Broker(int(leader)))
 	if err != nil {
 		return err
 	}
-	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
-		return errors.New("the broker's response lacks the partition")
-	}
-	return kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode)
+	return response.Answers[0].Err
 }
 
 // firstPartition returns partition 0. If the response lacks it, that has no leader.

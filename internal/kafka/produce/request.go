@@ -1,30 +1,19 @@
 package produce
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const (
-	// replicationTimeout is how long a leader waits for its followers.
-	replicationTimeout = 5 * time.Second
+// replicationTimeout is how long a leader waits for its followers.
+const replicationTimeout = 5 * time.Second
 
-	// firstVersionWithTopicIDs is the version of Produce from which topics have no names.
-	firstVersionWithTopicIDs = 13
-)
-
-// request is a Produce request to one leader.
+// request is a Writer's request to one leader.
 type request struct {
-	message *kmsg.ProduceRequest
+	Request
 	batches map[topicPartition]*batch
-	names   map[[16]byte]string // of the topics, by id
 	// throttle is how long the leader wants no other request.
 	throttle time.Duration
 }
@@ -44,79 +33,46 @@ type topicPartition struct {
 }
 
 func newRequest(transactionalID string) *request {
-	message := kmsg.NewPtrProduceRequest()
-	message.TimeoutMillis = int32(replicationTimeout.Milliseconds())
-	if transactionalID != "" {
-		message.TransactionID = &transactionalID
+	return &request{
+		Request: Request{Timeout: replicationTimeout, TransactionalID: transactionalID},
+		batches: map[topicPartition]*batch{},
 	}
-
-	return &request{message: message, batches: map[topicPartition]*batch{}, names: map[[16]byte]string{}}
 }
 
 // add is called with the writer's mu held.
 func (q *request) add(b *batch) {
 	p, t := b.partition, b.partition.topic
 	q.batches[topicPartition{t.name, p.index}] = b
-
-	i := slices.IndexFunc(q.message.Topics, func(added kmsg.ProduceRequestTopic) bool { return added.Topic == t.name })
-	if i < 0 {
-		i = len(q.message.Topics)
-		q.message.Topics = append(q.message.Topics, kmsg.ProduceRequestTopic{Topic: t.name, TopicID: t.id})
-		q.names[t.id] = t.name
-	}
-
-	topic := &q.message.Topics[i]
-	topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p.index})
+	q.Appends = append(q.Appends, Append{Topic: t.name, TopicID: t.id, Partition: p.index})
 }
 
-// send sets the result of each batch, which must be encoded. The client sets the request's acks.
-func (q *request) send(ctx context.Context, leader *kgo.Broker) {
-	for _, topic := range q.message.Topics {
-		for i, p := range topic.Partitions {
-			topic.Partitions[i].Records = q.batches[topicPartition{topic.Topic, p.Partition}].encoded
-		}
+// deliver sets the result of each batch, which must be encoded.
+func (q *request) deliver(ctx context.Context, leader *kgo.Broker) {
+	for i, a := range q.Appends {
+		q.Appends[i].Batches = q.batches[topicPartition{a.Topic, a.Partition}].encoded
 	}
 
-	resp, err := q.message.RequestWith(ctx, leader)
-	for _, b := range q.batches {
-		b.result = failed(cmp.Or(err, errIncomplete))
-		b.unanswered = b.unanswered || err != nil
-		if err == nil && q.message.Acks == 0 {
-			b.result = result{} // no response follows
-		}
-	}
-	if err != nil {
-		return
-	}
+	response, err := q.Send(ctx, leader)
+	q.throttle = response.throttle
 
-	// Older brokers have delayed the response instead.
-	if millis, isAhead := resp.Throttle(); isAhead {
-		q.throttle = time.Duration(max(millis, 0)) * time.Millisecond
-	}
-
-	for _, topic := range resp.Topics {
-		name := topic.Topic
-		if resp.Version >= firstVersionWithTopicIDs {
-			name = q.names[topic.TopicID]
-		}
-
-		for _, p := range topic.Partitions {
-			if b := q.batches[topicPartition{name, p.Partition}]; b != nil {
-				hint := leadership{id: p.CurrentLeader.LeaderID, epoch: p.CurrentLeader.LeaderEpoch}
-				b.result = result{offset: p.BaseOffset, err: errorOf(&p), hint: hint}
-			}
+	for i, a := range q.Appends {
+		b := q.batches[topicPartition{a.Topic, a.Partition}]
+		switch {
+		case err != nil:
+			b.result = failed(err)
+			b.unanswered = true
+		case response.isWithoutAck:
+			b.result = result{}
+		default:
+			b.result = resultOf(response.Answers[i])
 		}
 	}
 }
 
-func errorOf(result *kmsg.ProduceResponseTopicPartition) error {
-	err := kerr.ErrorForCode(result.ErrorCode)
-	if err == nil && result.BaseOffset < 0 {
-		return errIncomplete
-	}
-	if err == nil || result.ErrorMessage == nil || *result.ErrorMessage == "" {
-		return err
+func resultOf(a Answer) result {
+	if a.Err == nil && a.Offset < 0 {
+		a.Err = errIncomplete
 	}
 
-	return fmt.Errorf("%w (%s)", err, *result.ErrorMessage)
+	return result{offset: a.Offset, err: a.Explained(), hint: a.hint}
 }

@@ -145,7 +145,7 @@ func (w *Writer) deliver(l *leader, q *request) {
 		b.encode(w.compressor)
 	}
 	if w.addPartitions(q) {
-		q.send(w.ctx, w.cl.Broker(int(l.id)))
+		q.deliver(w.ctx, w.cl.Broker(int(l.id)))
 	}
 
 	w.mu.Lock()

@@ -6,6 +6,8 @@
 // A partition has one batch in flight, which is repeated unchanged, so brokers recognize a duplicate and nothing is reordered.
 // Only a batch that is refused for its size is split. By default, a writer recovers from nothing else: the caller closes it
 // and starts over from what it has committed. The next writer settles a transaction that was in doubt.
+//
+// A Request is the single exchange below that. Callers that have whole batches, such as mirrors, send it themselves.
 package produce
 
 import (

@@ -8,14 +8,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/kafka/produce"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
-	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 const (
@@ -86,38 +85,24 @@ func (l *Layout) Append(ctx context.Context, appends map[mirrors.PartitionID]App
 	}
 
 	return Ask(ctx, l, ids, func(ctx context.Context, leader *kgo.Broker, partitions map[string][]int32) (Answers[bool], error) {
-		request := kmsg.NewPtrProduceRequest()
-		request.Acks = -1
-		request.TimeoutMillis = int32(Timeout.Milliseconds())
-
-		names := map[[16]byte]string{}
+		request := produce.Request{Timeout: Timeout}
 		for name, indexes := range partitions {
-			topic := kmsg.ProduceRequestTopic{Topic: name, TopicID: l.Topics[name].ID}
 			for _, index := range indexes {
 				a := appends[mirrors.PartitionID{Topic: name, Index: index}]
-				data := kmsg.ProduceRequestTopicPartition{Partition: index, Records: a.Batches}
-				data.UnknownTags.Set(tagged.MirrorAppend, a.Encode(nil))
-				topic.Partitions = append(topic.Partitions, data)
+				part := produce.Append{Topic: name, TopicID: l.Topics[name].ID, Partition: index, Batches: a.Batches, Mirror: &a.Append}
+				request.Appends = append(request.Appends, part)
 			}
-
-			names[topic.TopicID] = name
-			request.Topics = append(request.Topics, topic)
 		}
 
-		response, err := request.RequestWith(ctx, leader)
+		response, err := request.Send(ctx, leader)
 		if err != nil {
 			return nil, err
 		}
 
 		answers := Answers[bool]{}
-		for _, t := range response.Topics {
-			if t.Topic == "" {
-				t.Topic = names[t.TopicID]
-			}
-			for _, p := range t.Partitions {
-				err := failure.OfCode(p.ErrorCode, p.ErrorMessage)
-				answers[mirrors.PartitionID{Topic: t.Topic, Index: p.Partition}] = Answer[bool]{Err: err}
-			}
+		for i, answer := range response.Answers {
+			id := mirrors.PartitionID{Topic: request.Appends[i].Topic, Index: request.Appends[i].Partition}
+			answers[id] = Answer[bool]{Err: failure.WithMessage(answer.Err, answer.Message)}
 		}
 		return answers, nil
 	})
