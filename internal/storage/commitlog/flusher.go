@@ -186,6 +186,9 @@ func (lf *logFlusher) syncSegments(until *syncPoint) (int64, error) {
 		}
 		if synced < size {
 			h, err := lf.store.acquire(segs[i])
+			if d, damaged := errors.AsType[*Damage](err); damaged {
+				return -1, lf.lost(d.Path, d.reason) // it can never become durable, so only a recovery lets the log go on
+			}
 			if errors.Is(err, errDropped) {
 				continue
 			}

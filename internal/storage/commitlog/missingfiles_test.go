@@ -1,6 +1,8 @@
 package commitlog
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -144,5 +146,21 @@ func BenchmarkReachable(b *testing.B) {
 		if err := l.store.reachable(); err != nil {
 			b.Fatal(err)
 		}
+	}
+}
+
+func TestASealedSegmentThatDisappearsBeforeItsSyncCountsAsMissing(t *testing.T) {
+	a := newAgedLog(t, DirOptions{}, 600)
+	for range 50 {
+		replicate([]*agedLog{a}, batch(t, plain(), 1, 1, 10), 1)
+	}
+
+	// Recovery closes the sealed segments, and cannot know that they are durable.
+	a.restart(".summary", ".tmp", "klamm.journal", "klamm.recent")
+	must(t, a.fs.Remove(a.l.Segments()[1].Path))
+
+	// Its replica recovers a log that has failed for this reason.
+	if err := a.l.Sync(); err == nil || !errors.Is(a.l.Failed(), fs.ErrNotExist) {
+		t.Errorf("the sync: %v; the log: %v", err, a.l.Failed())
 	}
 }
