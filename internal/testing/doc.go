@@ -14,7 +14,8 @@
 //   - sqlserver: a SQL server without listeners, for suites and benchmarks (sqlserver.go)
 //   - capturetest: plays the worker's part for one task of change data capture (worker.go)
 //   - shoppb: generated Protobuf messages for the tests of the serdes (shop/order.proto)
-//   - guide: checks that the Go code in the manual is code that tests run (guide.go)
+//   - guide: checks that the Go code in the manual is code that tests run, and runs the programs for plain
+//     Kafka clients (guide.go)
 //   - mutate: the seeds of fuzz targets, varied in the same way in every test run (mutate.go)
 //   - seeds: the seed of a random test, which only `make long` changes (seeds.go)
 //   - skew: wall clocks that are wrong and jump, while monotonic time goes on (skew.go)

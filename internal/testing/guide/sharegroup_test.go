@@ -1,4 +1,4 @@
-package klamm_test
+package guide_test
 
 import (
 	"context"
@@ -14,7 +14,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm"
+	"github.com/klamm/klamm/internal/testing/testcluster"
 )
+
+// patience is how long a test waits. Only one that fails takes that long.
+const patience = 2 * time.Minute
 
 // work is the program of docs/build/share-groups.md.
 
@@ -105,7 +109,7 @@ func TestWorkersShareATopic(t *testing.T) {
 			t.Errorf("the dead letter is %s with %v", r.Value, r.Headers)
 		}
 	})
-	until(t, "the other pictures are done", func() bool {
+	testcluster.Until(t, "the other pictures are done", func(context.Context) bool {
 		mu.Lock()
 		defer mu.Unlock()
 		return done == pictures-1

@@ -1,16 +1,14 @@
-package klamm_test
+package guide_test
 
 import (
 	"context"
-	"os"
-	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm"
+	"github.com/klamm/klamm/internal/testing/guide"
 )
 
 // The functions from here to the test are the programs of docs/concepts/transactions.md.
@@ -141,28 +139,7 @@ func TestThreeWaysToDeliverRecords(t *testing.T) {
 	}
 }
 
-// The programs on these pages are those that were tested.
 func TestThePagesHaveTheProgramsThatRun(t *testing.T) {
-	for name, of := range map[string]struct {
-		source string
-		n      int
-	}{"docs/concepts/transactions.md": {"delivery_test.go", 3}, "docs/build/share-groups.md": {"sharegroup_test.go", 1}} {
-		page, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		source, err := os.ReadFile(of.source)
-		if err != nil {
-			t.Fatal(err)
-		}
-		programs := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(page), -1)
-		if len(programs) != of.n {
-			t.Errorf("%s has %d programs, want %d", name, len(programs), of.n)
-		}
-		for _, p := range programs {
-			if !strings.Contains(string(source), p[1]) {
-				t.Errorf("this program of %s is not in %s:\n%s", name, of.source, p[1])
-			}
-		}
-	}
+	guide.Quotes(t, "../../../docs/concepts/transactions.md", "delivery_test.go")
+	guide.Quotes(t, "../../../docs/build/share-groups.md", "sharegroup_test.go")
 }
