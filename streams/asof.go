@@ -119,10 +119,7 @@ func (h *history) resume() {
 		h.lookups.forgotten = max(h.lookups.forgotten, s.clock.Resumed())
 	}
 
-	// Release 0.5 has deleted the replaced values up to its clock, without a note.
-	if *h.replaced.expired == task.NoTime && h.first.Now != task.NoTime && len(h.streams) > 0 {
-		*h.replaced.expired = h.streams[0].clock.Now
-	}
+	h.noteOldExpiry()
 	*h.replaced.expired = max(*h.replaced.expired, 0)
 }
 

@@ -30,7 +30,7 @@ func leaves(f func(path string, c *cobra.Command)) {
 var verbsThatChange = []string{
 	"abort", "create", "alter", "clone", "delete", "redrive", "add-partitions", "trim", "empty", "import", "replay", "seek", "forget", "log-level", "use", "edit", "init", "man", "format", "produce",
 	"passwd", "renew", "move", "cancel", "elect", "add", "drain", "undrain", "remove", "rebalance", "up", "kill", "pause", "resume", "split", "heal", "down", "restore", "purge",
-	"upgrade", "downgrade", "promote", "failover", "reverse", "resync", "apply", "accept",
+	"upgrade", "promote", "failover", "reverse", "resync", "apply", "accept",
 }
 
 // TestEveryCommandThatChangesSomethingHasADryRun covers commands with such a name, and those that are marked.

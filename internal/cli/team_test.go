@@ -166,16 +166,6 @@ func TestCreateRefusesWhatTheClusterWouldNotEnforce(t *testing.T) {
 	admin.expect(0, "", "acl grant bob read topic:al*")
 	admin.expect(0, `every topic without ACLs(?s:.*)takes over 1 topic(?s:.*)User:bob may read`,
 		"team create alice --no-login --dry-run")
-
-	old := operator(t, "PLAIN,SCRAM-SHA-512")
-	properties := filepath.Join(t.TempDir(), "admin.properties")
-	text := "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=admin\nsasl.password=secret\n"
-	if err := os.WriteFile(properties, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	session{t: t}.expect(0, "", "kafka-features --bootstrap-server "+old.broker+" --command-config "+properties+
-		" disable --feature klamm.teams.version")
-	old.expect(app.ExitFailed, "klamm cluster upgrade", "team create payments --dry-run")
 }
 
 func TestProduceNamesTheStorageLimit(t *testing.T) {

@@ -60,8 +60,7 @@ func (n *instance) build(ctx context.Context) (err error) {
 		data.schemas, data.delays, data.replicas, data.groups, data.transactions, data.shares, data.delivery,
 		data.tiers, observer(data.observePoints), data.telemetry, data.teams,
 		&reconfigurer{keys: e.cfg.Keys, dynamic: data.dynamic, server: net.server, cleaner: data.cleaner, broker: n.broker, log: e.log},
-		n.quotas, e.cluster, observer(data.noticeRestoredTopics), n.broker, data.brokers.fences, observer(n.dirs.observeLevels),
-		n.admin)
+		n.quotas, e.cluster, observer(data.noticeRestoredTopics), n.broker, data.brokers.fences, n.admin)
 	if n.control, err = openControlPlane(ctx, e, net, addresses, &n.dirs, observers); err != nil {
 		return err
 	}

@@ -67,7 +67,7 @@ func TestEveryKeyThatMayChangeWhileANodeRunsIsObeyed(t *testing.T) {
 		if k.Name == mirroring.KeySourceIDs { // only clients read it
 			return
 		}
-		if mirroring.LevelOf(k.Name) == mirroring.StandbyLevel { // they count only in a mirror topic; package standby tests them
+		if k.Name == mirroring.KeyStandby || k.Name == mirroring.KeyEpoch { // package standby tests them in a mirror topic
 			return
 		}
 		value := other(keys, k)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
-	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
@@ -93,13 +92,6 @@ func (l *logDirs) all() []*commitlog.Dir {
 		return l.data
 	}
 	return append(slices.Clip(l.data), l.metadata)
-}
-
-// observeLevels tells the directories whether an older release may open them next.
-func (l *logDirs) observeLevels(_ *metadata.Delta, image *metadata.Image) {
-	for _, d := range l.data {
-		d.PrepareForRollback(image.AllowsRollback())
-	}
 }
 
 // run runs all directories until ctx ends. runData runs those in log.dirs.

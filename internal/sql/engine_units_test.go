@@ -143,15 +143,3 @@ func TestAStatementSaysThatItWritesFractionsOfMilliseconds(t *testing.T) {
 		}
 	}
 }
-
-func TestAStatementSaysThatItsProtobufKeysMayDifferFromEarlierOnes(t *testing.T) {
-	const query = "CREATE TABLE o WITH (format = 'PROTOBUF') AS SELECT v, count(*) FROM s GROUP BY v"
-
-	cluster := &sqltest.Cluster{}
-	for i, columnType := range []string{"timestamptz", "timestamptz(3)", "timestamptz"} {
-		said := deploy(t, cluster, streamWith(columnType)+query)
-		if strings.Contains(said, "get microseconds") != (i == 2) {
-			t.Errorf("deployment %d: %s", i, said)
-		}
-	}
-}

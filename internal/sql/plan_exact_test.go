@@ -8,23 +8,25 @@ import (
 	"github.com/klamm/klamm/internal/sql/plan"
 )
 
-func TestOnlyAggregatesOfTablesThatChangeTheirMeaningNeedVersion4(t *testing.T) {
-	for query, want := range map[string]int{
-		"CREATE TABLE o AS SELECT d, COUNT(*), SUM(k) FROM t GROUP BY d":                         1,
-		"CREATE TABLE o AS SELECT a, AVG(k), COLLECT_LIST(k) FROM s GROUP BY a":                  1,
-		"CREATE TABLE o AS SELECT d, AVG(k) FROM t GROUP BY d":                                   4,
-		"CREATE TABLE o AS SELECT d, COLLECT_LIST(k) FROM t GROUP BY d":                          4,
-		"SET 'klamm.dialect'='standard'; CREATE TABLE o AS SELECT d, count(*) FROM t GROUP BY d": 4,
+func TestOnlyAggregatesOfTablesThatChangeTheirMeaningAreExact(t *testing.T) {
+	for query, want := range map[string]bool{
+		"CREATE TABLE o AS SELECT d, COUNT(*), SUM(k) FROM t GROUP BY d":                         false,
+		"CREATE TABLE o AS SELECT a, AVG(k), COLLECT_LIST(k) FROM s GROUP BY a":                  false,
+		"CREATE TABLE o AS SELECT d, AVG(k) FROM t GROUP BY d":                                   true,
+		"CREATE TABLE o AS SELECT d, COLLECT_LIST(k) FROM t GROUP BY d":                          true,
+		"SET 'klamm.dialect'='standard'; CREATE TABLE o AS SELECT d, count(*) FROM t GROUP BY d": true,
 	} {
-		if p := planOf(t, query); p.Version != want || p.RoundingWarning() != "" {
-			t.Errorf("%s has version %d instead of %d, and the warning %q", query, p.Version, want, p.RoundingWarning())
+		p := planOf(t, query)
+		if isExact := strings.Contains(jsonOf(t, p), `"exact-`); isExact != want || p.RoundingWarning() != "" {
+			t.Errorf("%s is exact: %t, and has the warning %q", query, isExact, p.RoundingWarning())
 		}
 	}
 }
 
 func TestAReplacementKeepsTheStatesOfAnEarlierRelease(t *testing.T) {
 	const query = "CREATE TABLE o AS SELECT d, AVG(k) FROM t GROUP BY d"
-	stored := strings.NewReplacer(`"exact-`, `"`, `"version":4`, `"version":1`).Replace(jsonOf(t, planOf(t, query)))
+	want := strings.ReplaceAll(jsonOf(t, planOf(t, query)), `"exact-`, `"`)
+	stored := strings.Replace(want, `"version":4`, `"version":1`, 1)
 
 	var old plan.Plan
 	if err := json.Unmarshal([]byte(stored), &old); err != nil {
@@ -32,8 +34,8 @@ func TestAReplacementKeepsTheStatesOfAnEarlierRelease(t *testing.T) {
 	}
 
 	p := planOf(t, query)
-	if _, err := p.Replace(&old); err != nil || jsonOf(t, p) != stored {
-		t.Errorf("got %s, %v; want %s", jsonOf(t, p), err, stored)
+	if _, err := p.Replace(&old); err != nil || jsonOf(t, p) != want {
+		t.Errorf("got %s, %v; want %s", jsonOf(t, p), err, want)
 	}
 	if warning := p.RoundingWarning(); !strings.Contains(warning, "AVG keeps the rounding errors") {
 		t.Errorf("got the warning %q", warning)

@@ -79,13 +79,15 @@ func TestPlansAreReadAndWrittenAsInTheLastRelease(t *testing.T) {
 	lines := strings.Split(string(text), "\n")
 	for i, statements := range storedQueries {
 		want := lines[i]
-		if got := withoutDialect(t, planOf(t, statements)); got != want {
-			t.Errorf("%s has the plan\n%s\nwant\n%s", statements, got, want)
-		}
-
 		var read plan.Plan
 		if err := json.Unmarshal([]byte(want), &read); err != nil {
 			t.Fatal(err)
+		}
+
+		planned := planOf(t, statements)
+		planned.Version = read.Version // a new plan has the latest one
+		if got := withoutDialect(t, planned); got != want {
+			t.Errorf("%s has the plan\n%s\nwant\n%s", statements, got, want)
 		}
 		if got := withoutDialect(t, &read); got != want {
 			t.Errorf("reading and writing the plan of %s gives\n%s\nwant\n%s", statements, got, want)

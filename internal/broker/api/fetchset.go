@@ -667,7 +667,7 @@ func (f *fetch) collect() []int32 {
 // committed, so the response leaves the partition out. In a session it stays queued for the next request.
 func (f *fetch) uncompared(p *fetchPart) bool { return f.follower && p.result == nil && p.err == nil }
 
-// comparedTag marks the entries that a follower could not tell from the unread ones of a leader of release 0.6 or earlier.
+// comparedTag marks the empty entries that were read. A follower of releases.Oldest ignores their high watermark without it.
 var comparedTag = wire.OneTag(tagged.Compared, nil)
 
 // withFloor returns the tags of a follower's entry with the floor of a standby, if there is one. tags may be shared, or nil.

@@ -11,7 +11,6 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -27,11 +26,6 @@ const (
 	configSet    = 0
 	configDelete = 1
 )
-
-// recordsOwners reports whether new settings get an owner. Nodes that know mirrors know the owners' keys too.
-func (p permissions) recordsOwners(image *metadata.Image) bool {
-	return p.authorizer.Enabled() && image.Feature(mirroring.Feature) > 0
-}
 
 // isOperator reports whether the caller can grant any right, and so may name any owner.
 func (p permissions) isOperator(c *rpc.Call) bool {
@@ -61,7 +55,7 @@ func (p permissions) ownerFor(c *rpc.Call, topic string) string {
 }
 
 // ownDelayTopic makes the caller the owner of a new delay topic. An operator's copy keeps the owner of its original.
-func (p permissions) ownDelayTopic(c *rpc.Call, image *metadata.Image, t *wire.CreateTopicsRequestCreatableTopic) {
+func (p permissions) ownDelayTopic(c *rpc.Call, t *wire.CreateTopicsRequestCreatableTopic) {
 	type entry = wire.CreateTopicsRequestCreatableTopicConfig
 
 	valueOf := func(key string) (value string) {
@@ -79,7 +73,7 @@ func (p permissions) ownDelayTopic(c *rpc.Call, image *metadata.Image, t *wire.C
 	}
 
 	t.Configs = slices.DeleteFunc(slices.Clone(t.Configs), func(k entry) bool { return k.Name == delay.KeyOwner })
-	if p.recordsOwners(image) {
+	if p.authorizer.Enabled() {
 		t.Configs = append(t.Configs, entry{Name: delay.KeyOwner, Value: new(p.ownerFor(c, target))})
 	}
 }
@@ -119,7 +113,7 @@ func (p permissions) nextOwner(c *rpc.Call, image *metadata.Image, resource meta
 	case !isNewTopic && !caller.Is(auth.ParseSubject(next[key]).Principal):
 		return "", "", code.Errorf(code.ClusterAuthorizationFailed,
 			"not allowed to alter the cluster, and so not to set %s to anyone but %s or one of its groups", key, caller)
-	case !p.recordsOwners(image):
+	case !p.authorizer.Enabled():
 		return key, "", nil
 	case !isNewTopic && next[key] != caller.String():
 		return key, next[key], nil

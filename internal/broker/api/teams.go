@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/releases"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/acl"
@@ -135,7 +136,7 @@ func (api *teamAPI) describeTeam(image *metadata.Image, t team.Team, usage team.
 // operator is known to reach it.
 func (api *teamAPI) describeCluster(image *metadata.Image, conn *rpc.Conn) *team.Cluster {
 	cluster := &team.Cluster{
-		Level:      image.Feature(metadata.TeamsFeature),
+		Level:      image.Feature(releases.TeamsFeature),
 		Brokers:    len(image.Brokers()),
 		Authorizer: api.authorizer.Enabled(),
 		Open:       api.keys.Bool(config.Broker, acl.KeyOpen, config.Layers{Static: api.static}),

@@ -70,7 +70,7 @@ func (api *topicAPIs) createTopics(ctx context.Context, c *rpc.Call, q *wire.Cre
 		return true
 	})
 	for i := range q.Topics {
-		api.ownDelayTopic(c, api.feed.Image(), &q.Topics[i])
+		api.ownDelayTopic(c, &q.Topics[i])
 	}
 
 	response, err := api.controller.ask(ctx, c, q)

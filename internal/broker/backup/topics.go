@@ -149,7 +149,7 @@ func merge(snapshot *tiering.ClusterSnapshot, homes map[string]*home) []tiering.
 		partitions := max(h.Partitions, t.Partitions)
 		if h.writtenAt <= snapshot.WrittenAt {
 			h.Topic = t
-			h.Configs = copying.Backup.Apply(t.Configs) // release 0.5 has left a note of its controller in them
+			h.Configs = copying.Backup.Apply(t.Configs) // an old snapshot has a controller's note in them
 			h.writtenAt = snapshot.WrittenAt
 		}
 		h.Partitions = partitions

@@ -39,15 +39,12 @@ func (c Cluster) ofConfigs(request wire.Message, emit func(Change)) (covered boo
 
 	case *wire.IncrementalAlterConfigsRequest:
 		for _, r := range q.Resources {
-			var steps, names []string
+			var steps []string
 			for _, k := range r.Configs {
 				steps = append(steps, configOperations[k.ConfigOperation]+" "+c.setting(r.ResourceType, k.Name, k.Value))
-				names = append(names, r.ResourceName+" "+k.Name)
 			}
 
-			one := configChange(r.ResourceType, r.ResourceName, strings.Join(steps, ", "))
-			one.Names = names
-			emit(one)
+			emit(configChange(r.ResourceType, r.ResourceName, strings.Join(steps, ", ")))
 		}
 
 	default:
@@ -58,9 +55,7 @@ func (c Cluster) ofConfigs(request wire.Message, emit func(Change)) (covered boo
 }
 
 func configChange(kind int8, name, detail string) Change {
-	one := change(cmp.Or(resourceNames[kind], "unknown"), cmp.Or(name, "*"), detail).in(configResult(kind, name))
-	one.Names = []string{name}
-	return one
+	return change(cmp.Or(resourceNames[kind], "unknown"), cmp.Or(name, "*"), detail).in(configResult(kind, name))
 }
 
 func configResult(kind int8, name string) string { return fmt.Sprint(kind, ":", name) }

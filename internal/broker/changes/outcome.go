@@ -35,7 +35,7 @@ func (c Cluster) Report(request, response wire.Message, write func(audit.Entry))
 
 	if more := r.refusals - maxRefusals; more > 0 {
 		e := r.lastRefusal
-		e.Name, e.Names = "*", nil
+		e.Name = "*"
 		e.Detail = fmt.Sprintf("%d more changes of the request were refused", more)
 		write(e)
 	}

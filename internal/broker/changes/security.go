@@ -71,9 +71,7 @@ func aclChange(verb string, r rule) Change {
 	}
 
 	detail := fmt.Sprintf("%s: %s %s%s from %s", verb, permissions[r.PermissionType], right, prefix, r.Host)
-	one := change("acl", resource+prefix, detail)
-	one.Names = []string{right}
-	return one
+	return change("acl", resource+prefix, detail)
 }
 
 func filterRule(f wire.DeleteAclsRequestDeleteAclsFilter) rule {

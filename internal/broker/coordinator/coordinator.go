@@ -120,9 +120,6 @@ func newShards[M hosted](k kind[M], cfg Config) *Shards[M] {
 	if cfg.BatchBytes == 0 {
 		cfg.BatchBytes = 1048588
 	}
-	if k.topic == OffsetsTopic {
-		cfg.Logger = slog.New(formerEvents{cfg.Logger.Handler()})
-	}
 	return &Shards[M]{
 		kind: k, cfg: cfg, log: cfg.Logger.With("topic", k.topic), led: make(map[int32]*shard[M]),
 		loading: make(chan struct{}, runtime.GOMAXPROCS(0)),

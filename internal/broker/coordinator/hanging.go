@@ -194,7 +194,7 @@ func (w *Watchdog) look(ctx context.Context, before map[openKey]*sighting) map[o
 }
 
 // maybeCommitted reports whether a hanging transaction may have been committed and lost its marker, so that only a person
-// may end it: its producer's last transaction was committed, or it is in the last epoch, in which release 0.3 lost markers.
+// may end it: its producer's last transaction was committed, or it is in the last epoch, whose markers an old log may lack.
 func (w *Watchdog) maybeCommitted(ctx context.Context, t replica.OpenTransaction) bool {
 	if t.Epoch == math.MaxInt16 {
 		return true

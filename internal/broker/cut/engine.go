@@ -15,7 +15,6 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/cuts"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -55,11 +54,6 @@ func New(cfg Config) *Engine {
 
 // Take returns a new cut. If base is the ID of this broker's previous one, it returns only the difference.
 func (e *Engine) Take(ctx context.Context, base uint64) (*cuts.Cut, error) {
-	if e.cfg.Image().Feature(mirroring.Feature) < mirroring.StandbyLevel {
-		return nil, code.Errorf(code.PolicyViolation, "Cuts need the feature level %s=%d. Run klamm cluster upgrade.",
-			mirroring.Feature, mirroring.StandbyLevel)
-	}
-
 	select {
 	case e.turn <- struct{}{}:
 		defer func() { <-e.turn }()

@@ -54,12 +54,11 @@ func (s *Set) Settings(group string) Settings {
 	l := s.layers()
 	l.Resource = s.image.Config(metadata.GroupResource, group)
 	isQueue := s.queues[group]
-	hasLeases := isQueue && s.image.Feature(metadata.QueueFeature) >= queue.LeaseLevel
 
 	text := func(key string) string { return s.cfg.Keys.String(config.Group, key, l) }
 	number := func(key string) int64 {
 		lowest, highest := s.cfg.Keys.Limits(key, l) // they may have changed since the value was set
-		if hasLeases {
+		if isQueue {
 			lowest, highest = queue.Widen(key, lowest, highest)
 		}
 		return min(max(s.cfg.Keys.Int64(config.Group, key, l), lowest.Value), highest.Value)
@@ -85,8 +84,6 @@ func (s *Set) Settings(group string) Settings {
 	o.DeadLetters = o.LetterTopic != "" || o.DefaultLetters
 	if isQueue {
 		o.QueueTopic = group
-	}
-	if hasLeases {
 		o.MaxRun = queue.MaxRun(l.Resource)
 		o.Paused = queue.IsPaused(l.Resource)
 		o.Notes = true

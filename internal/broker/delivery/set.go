@@ -129,8 +129,7 @@ func (s *Set) spawn(f func(ctx context.Context)) bool {
 // is about to give up. It must run after the observer that changes the replicas' roles.
 func (s *Set) Observe(delta *metadata.Delta, image *metadata.Image) {
 	s.mu.Lock()
-	changes := func(feature string) bool { return s.image != nil && s.image.Feature(feature) != image.Feature(feature) }
-	upgraded := changes(metadata.QueueFeature) || changes(releases.Feature)
+	upgraded := s.image != nil && s.image.Feature(releases.Feature) != image.Feature(releases.Feature)
 	s.image = image
 	if len(delta.Configs) > 0 || upgraded {
 		clear(s.settings)

@@ -209,9 +209,6 @@ func (p *Partition) takeQuestions() (overdue []string, lapsed map[string]int64, 
 	if p.state != nil {
 		overdue, lapsed = p.state.Overdue(), p.state.TakeLapsed()
 	}
-	if len(lapsed) > 0 && !p.set.latest().ReportsHeartbeats() {
-		lapsed = nil
-	}
 
 	p.checking = len(overdue)+len(lapsed) > 0
 	return overdue, lapsed, p.settings.Lock

@@ -25,8 +25,7 @@ func (r *run) checkNotQueue(id string, refusal code.Error) error {
 func (g *shareGroup) commonPartitions(r *run) (all topicPartitions, ok bool) {
 	image := r.env.Image
 	maxRun := queue.MaxRun(image.Config(metadata.GroupResource, g.id))
-	hasLeases := maxRun > 0 && image.Feature(metadata.QueueFeature) >= queue.LeaseLevel
-	if !hasLeases || !queue.IsQueue(image.Config(metadata.TopicResource, g.id)) {
+	if maxRun <= 0 || !queue.IsQueue(image.Config(metadata.TopicResource, g.id)) {
 		return all, false
 	}
 

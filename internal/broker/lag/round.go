@@ -91,7 +91,7 @@ func (s *Surveyor) run(ctx context.Context, r *round) {
 
 		requests.Go(func() {
 			e.finishQuery()
-			e.accept(s.ask(ctx, r.image, broker, &e.query))
+			e.accept(s.ask(ctx, broker, &e.query))
 		})
 	}
 	requests.Wait()
@@ -126,35 +126,20 @@ func (e *exchange) accept(a *wire.LagAnswer) {
 }
 
 // ask returns a broker's answer, or nil if it gives none.
-func (s *Surveyor) ask(ctx context.Context, image *metadata.Image, broker int32, q *wire.LagQuery) *wire.LagAnswer {
+func (s *Surveyor) ask(ctx context.Context, broker int32, q *wire.LagQuery) *wire.LagAnswer {
 	if broker == s.cfg.NodeID {
 		return s.Answer(ctx, q)
 	}
 
-	// Releases up to 0.6 ignore the field, but close the connection if it is larger than this. So an empty query comes
-	// first then.
-	queries := [][]byte{q.Append(nil, 0)}
-	if len(queries[0]) > tagged.MaxPortableBytes {
-		queries = slices.Insert(queries, 0, new(wire.LagQuery).Append(nil, 0))
+	request := wire.NewListOffsetsRequest()
+	request.ReplicaId = -1
+	request.Tags = wire.OneTag(tagged.Lag, q.Append(nil, 0))
+	response, err := s.cfg.Send(ctx, broker, request)
+	if err != nil {
+		return nil
 	}
 
-	var encoded []byte
-	for _, query := range queries {
-		request := wire.NewListOffsetsRequest()
-		request.ReplicaId = -1
-		request.Tags = wire.OneTag(tagged.Lag, query)
-		response, err := s.cfg.Send(ctx, broker, request)
-		if err != nil {
-			return nil
-		}
-
-		var understood bool
-		encoded, understood = response.(*wire.ListOffsetsResponse).Tags.Field(tagged.Lag)
-		if !understood {
-			return s.askEarlierRelease(ctx, image, broker, q)
-		}
-	}
-
+	encoded, _ := response.(*wire.ListOffsetsResponse).Tags.Field(tagged.Lag)
 	answer := new(wire.LagAnswer)
 	d := wire.NewDecoder(encoded)
 	answer.Decode(&d, 0)
@@ -163,66 +148,4 @@ func (s *Surveyor) ask(ctx context.Context, image *metadata.Image, broker int32,
 	}
 
 	return answer
-}
-
-// askEarlierRelease answers a query as far as plain ListOffsets can: with the bounds of the partitions.
-func (s *Surveyor) askEarlierRelease(ctx context.Context, image *metadata.Image, broker int32, q *wire.LagQuery) *wire.LagAnswer {
-	const earliest, latest = -2, -1
-	starts := s.listOffsets(ctx, image, broker, q, earliest)
-	ends := s.listOffsets(ctx, image, broker, q, latest)
-
-	a := emptyAnswer(q)
-	for i, p := range q.Partitions {
-		at := partitionName{image.TopicByID(p.TopicId).Name, p.PartitionIndex}
-		start, hasStart := starts[at]
-		end, hasEnd := ends[at]
-
-		a.Partitions[i] = wire.LagAnswerPartition{
-			Known:        hasStart && hasEnd,
-			StartOffset:  start,
-			StableOffset: end,
-			EndOffset:    end,
-			Timestamps:   slices.Repeat([]int64{notScanned}, len(p.Offsets)),
-		}
-	}
-
-	return a
-}
-
-// partitionName identifies a partition in ListOffsets.
-type partitionName struct {
-	topic string
-	index int32
-}
-
-// listOffsets returns the offsets of a query's partitions for a timestamp, without those that the broker does not tell.
-func (s *Surveyor) listOffsets(
-	ctx context.Context, image *metadata.Image, broker int32, q *wire.LagQuery, timestamp int64,
-) map[partitionName]int64 {
-	request := wire.NewListOffsetsRequest()
-	request.ReplicaId = -1
-	for _, p := range q.Partitions {
-		request.Topics = append(request.Topics, wire.ListOffsetsRequestListOffsetsTopic{
-			Name: image.TopicByID(p.TopicId).Name,
-			Partitions: []wire.ListOffsetsRequestListOffsetsPartition{
-				{PartitionIndex: p.PartitionIndex, CurrentLeaderEpoch: -1, Timestamp: timestamp},
-			},
-		})
-	}
-
-	response, err := s.cfg.Send(ctx, broker, request)
-	if err != nil {
-		return nil
-	}
-
-	offsets := map[partitionName]int64{}
-	for _, t := range response.(*wire.ListOffsetsResponse).Topics {
-		for _, p := range t.Partitions {
-			if p.ErrorCode == 0 {
-				offsets[partitionName{t.Name, p.PartitionIndex}] = p.Offset
-			}
-		}
-	}
-
-	return offsets
 }

@@ -2,7 +2,6 @@ package lag
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"testing"
@@ -28,25 +27,6 @@ func imageWithTopic(t *testing.T) *metadata.Image {
 	return image
 }
 
-// answerAsRelease06 is a leader that knows no query. Its partition has the offsets from 5 to 50.
-func answerAsRelease06(_ context.Context, _ int32, request wire.Message) (wire.Message, error) {
-	q := request.(*wire.ListOffsetsRequest)
-	if field, _ := q.Tags.Field(tagged.Lag); len(field) > tagged.MaxPortableBytes {
-		return nil, errors.New("the connection is closed")
-	}
-
-	a := &wire.ListOffsetsResponse{}
-	for _, topic := range q.Topics {
-		offset := map[int64]int64{-2: 5, -1: 50}[topic.Partitions[0].Timestamp]
-		a.Topics = append(a.Topics, wire.ListOffsetsResponseListOffsetsTopicResponse{
-			Name:       topic.Name,
-			Partitions: []wire.ListOffsetsResponseListOffsetsPartitionResponse{{Offset: offset}},
-		})
-	}
-
-	return a, nil
-}
-
 // measureAt returns the lags of groups at the offsets from 0 on.
 func measureAt(t *testing.T, offsets int, send func(context.Context, int32, wire.Message) (wire.Message, error)) []int64 {
 	r := newRound(imageWithTopic(t))
@@ -64,15 +44,6 @@ func measureAt(t *testing.T, offsets int, send func(context.Context, int32, wire
 	}
 
 	return lags
-}
-
-func TestALeaderOfAnEarlierReleaseTellsTheLagInRecords(t *testing.T) {
-	for _, offsets := range []int{100, tagged.MaxPortableBytes} {
-		lags := measureAt(t, offsets, answerAsRelease06)
-		if lags[0] != 45 || lags[20] != 30 || lags[99] != 0 {
-			t.Errorf("with %d offsets, the lags begin with %v", offsets, lags[:100])
-		}
-	}
 }
 
 func TestAnAnswerThatDoesNotFitLeavesTheLagUnknown(t *testing.T) {

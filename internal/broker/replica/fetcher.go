@@ -13,7 +13,6 @@ import (
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/foundation/code"
-	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
@@ -547,7 +546,6 @@ func (f *fetcher) answered(version int16, body []byte) error {
 		return e
 	}
 	q := &f.request
-	full := q.SessionEpoch == 0
 	if q.SessionId = r.SessionID; r.SessionID == 0 {
 		q.SessionEpoch = 0
 	} else if q.SessionEpoch++; q.SessionEpoch <= 0 { // after the greatest epoch comes 1
@@ -558,11 +556,7 @@ func (f *fetcher) answered(version int16, body []byte) error {
 		if d == nil {
 			break
 		}
-		switch c := f.parts[partKey{id, d.PartitionIndex}]; {
-		case c == nil || !c.listed:
-		case full && commitsUnchecked(c.at, d):
-			f.name(c) // the leader then tells the high watermark again
-		default:
+		if c := f.parts[partKey{id, d.PartitionIndex}]; c != nil && c.listed {
 			f.apply(c, d)
 		}
 	}
@@ -570,16 +564,6 @@ func (f *fetcher) answered(version int16, body []byte) error {
 		f.begin(0)
 	}
 	return r.Err()
-}
-
-// commitsUnchecked reports whether an entry of a full response would raise the high watermark without proof that the logs
-// agree. Up to release 0.6, a leader lists all partitions there, also those that it has not read, and so not checked for
-// divergence, because others have filled the response. The follower would take records that it has to truncate for
-// committed, show them to consumers, and refuse the truncation. Later leaders leave those out, and mark the others.
-func commitsUnchecked(at position, d *wire.FetchResponsePartitionData) bool {
-	_, compared := d.Tags.Field(tagged.Compared)
-	empty := d.ErrorCode == 0 && len(d.Records) == 0 && d.DivergingEpoch.EndOffset < 0
-	return !compared && empty && min(d.HighWatermark, at.end) > at.watermark
 }
 
 // apply applies what the leader says about one partition.

@@ -41,17 +41,6 @@ func idleResponse(session int32, tags *wire.Tags) []byte {
 	return response.Append(nil, fetchVersion)
 }
 
-func TestAFollowerCommitsNothingThatItsLeaderMayNotHaveCompared(t *testing.T) {
-	f, c := uncommitted(t)
-
-	must(t, f.answered(fetchVersion, idleResponse(7, nil)))
-	equal(t, c.partition.HighWatermark(), 0)
-	equal(t, c.named, true)
-
-	must(t, f.answered(fetchVersion, idleResponse(7, nil)))
-	equal(t, c.partition.HighWatermark(), 1)
-}
-
 func TestAFollowerWithoutASessionCommitsWhatItsLeaderHasCompared(t *testing.T) {
 	f, c := uncommitted(t)
 

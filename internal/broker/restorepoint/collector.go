@@ -26,10 +26,8 @@ type collector struct {
 	ranAt, restUntil time.Time
 	failed           bool
 	// scrubbed are the purged topics that the metadata still lists.
-	scrubbed map[points.UUID]bool
-	// scheduleProtected is whether the last round had a schedule to tell the controller of.
-	scheduleProtected bool
-	exemptions        exemptions
+	scrubbed   map[points.UUID]bool
+	exemptions exemptions
 }
 
 // work collects if that is due, and returns when it will be next.
@@ -42,7 +40,6 @@ func (c *collector) work(ctx context.Context, o options) time.Time {
 		return next
 	}
 	c.ranAt = began
-	c.scheduleProtected = o.protectsSchedule()
 	if !e.image().Backup().Kept {
 		c.asked.Store(false)
 		return began.Add(o.housekeeping())
@@ -68,7 +65,7 @@ func (c *collector) next(o options) time.Time {
 	switch {
 	case c.failed:
 		return c.ranAt.Add(min(o.housekeeping(), longestRetry))
-	case state.Kept && (unscrubbed || c.asked.Load() || c.scheduleProtected != o.protectsSchedule()):
+	case state.Kept && (unscrubbed || c.asked.Load()):
 		return c.restUntil
 	case c.restUntil.After(c.ranAt.Add(o.housekeeping())):
 		return c.restUntil
@@ -94,8 +91,7 @@ func (c *collector) collect(ctx context.Context, o options) error {
 	heads := left.all
 
 	// A checkpointer that begins after this finds only the heads that are left.
-	retains := o.pins && left.pinned || o.protectsSchedule() && (o.off == "" || len(heads) > 0)
-	if _, err := e.alter(ctx, points.Change{Confirm: k.latest, Retains: &retains}); err != nil {
+	if _, err := e.alter(ctx, points.Change{Confirm: k.latest}); err != nil {
 		return fmt.Errorf("confirm with the controller: %w", err)
 	}
 

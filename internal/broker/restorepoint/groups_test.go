@@ -29,18 +29,6 @@ func (w *world) expectOffset(group, topic string, want int64) {
 	}
 }
 
-// lowerLevel asks for the feature level of release 0.6, and returns the refusal or "".
-func (w *world) lowerLevel() string {
-	q := kmsg.NewPtrUpdateFeaturesRequest()
-	q.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: points.Feature, MaxVersionLevel: 1, UpgradeType: 2}}
-	r, err := q.RequestWith(w.ctx, w.client)
-	w.must(err)
-	if r.ErrorCode == 0 {
-		return ""
-	}
-	return *r.ErrorMessage
-}
-
 func TestATopicIsReplacedWithItsGroupsAndCanBeRestored(t *testing.T) {
 	w := start(t, 3)
 	w.create("orders", 2, tiered...)
@@ -61,9 +49,6 @@ func TestATopicIsReplacedWithItsGroupsAndCanBeRestored(t *testing.T) {
 	gate := w.store.holdUp(false)
 	w.beginRestore(points.RestoreQuery{Choice: points.Choice{Point: p.ID}, Topic: "orders", Groups: true, Replace: true})
 	<-gate.reached
-	if refusal := w.lowerLevel(); !strings.Contains(refusal, "with their groups") {
-		t.Errorf("lowering the feature level gives %q", refusal)
-	}
 	w.until("a consumer has to wait for its offsets", func() bool { return w.fetchWaits("billing", "orders") })
 	w.Kill(3)
 	close(gate.open)

@@ -3,12 +3,8 @@ package restorepoint_test
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/testing/race"
 )
 
@@ -28,17 +24,6 @@ func TestMoreTopicsThanOneRecordCanNameAreRestoredAndPurged(t *testing.T) {
 	want := w.read("t2699", 0)
 
 	point := w.point().ID
-	unraised := w.second(1)
-	lower := kmsg.NewPtrUpdateFeaturesRequest()
-	lower.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: points.Feature, MaxVersionLevel: 1, UpgradeType: 2}}
-	_, err = lower.RequestWith(w.ctx, unraised.client)
-	w.must(err)
-
-	_, err = unraised.try(points.Query{Restore: &points.RestoreQuery{Choice: points.Choice{Cluster: w.id()}}})
-	if err == nil || !strings.Contains(err.Error(), "klamm cluster upgrade") {
-		t.Errorf("a dry run below the feature level: %v", err)
-	}
-
 	next := w.restored(point, 3)
 	next.Stop(1, 2, 3)
 	next.Start()

@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/queue"
+	"github.com/klamm/klamm/internal/protocol/releases"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -52,8 +53,6 @@ type options struct {
 	interval  time.Duration
 	retention time.Duration
 	schedule  schedule
-	// pins says that the feature level keeps out releases which ignore pins and the schedule.
-	pins bool
 }
 
 func (e *Engine) options(image *metadata.Image) options {
@@ -66,7 +65,6 @@ func (e *Engine) options(image *metadata.Image) options {
 			daily:  int(keys.Int64(config.Broker, points.KeyKeepDaily, layers)),
 			weekly: int(keys.Int64(config.Broker, points.KeyKeepWeekly, layers)),
 		},
-		pins: image.Feature(points.Feature) >= points.PinsLevel,
 	}
 
 	anyIncluded := o.scope != points.ScopeNone
@@ -84,17 +82,13 @@ func (e *Engine) options(image *metadata.Image) options {
 	o.interval = max(o.interval, shortestInterval)
 
 	switch {
-	case image.Feature(points.Feature) == 0:
-		o.off = fmt.Sprintf("restore points need the feature level %s=1; once all nodes run this release, "+
-			"run klamm cluster upgrade", points.Feature)
+	case image.Feature(releases.BackupFeature) == 0:
+		o.off = "the active controller runs release " + releases.Oldest + " without restore points; finish the upgrade"
 	case !anyIncluded:
 		o.off = fmt.Sprintf("%s is %s; set it to %s or %s", points.KeyScope, o.scope, points.ScopeState, points.ScopeAll)
 	}
 	return o
 }
-
-// protectsSchedule reports whether the controller has to know of the schedule, so that it refuses a rollback.
-func (o options) protectsSchedule() bool { return o.pins && o.schedule.isSet() }
 
 // shortestInterval is the least time between two points, whatever a topic's upload interval is.
 const shortestInterval = 100 * time.Millisecond

@@ -12,7 +12,6 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/foundation/code"
-	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
@@ -48,16 +47,11 @@ func findHead(heads []points.Head, id points.ID) (points.Head, bool) {
 }
 
 // checkPinQuery fails if a cluster cannot keep a point as a client asks.
-func checkPinQuery(image *metadata.Image, q *points.PinQuery) error {
+func checkPinQuery(q *points.PinQuery) error {
 	if q == nil {
 		return nil
 	}
 
-	if image.Feature(points.Feature) < points.PinsLevel {
-		return code.Errorf(code.PolicyViolation, "release 0.6 would delete such a point after %s, so this needs the feature "+
-			"level %s=%d; once all nodes run this release, run klamm cluster upgrade",
-			points.KeyRetention, points.Feature, points.PinsLevel)
-	}
 	if err := points.CheckName(q.Name); q.Name != "" && err != nil {
 		return code.Errorf(code.PolicyViolation, "%v", err)
 	}
@@ -203,9 +197,9 @@ func (k *checkpointer) pin(ctx context.Context, r pinRequest, point *points.Summ
 		return pinOutcome{}, code.Errorf(code.PolicyViolation, "somebody has deleted the new point %s", point.ID)
 	}
 
-	// This comes first. With the pin alone, the cluster could be rolled back to a release that ignores it.
-	if _, err := e.alter(ctx, points.Change{Confirm: k.latest, Retains: new(true)}); err != nil {
-		return pinOutcome{}, fmt.Errorf("tell the controller: %w", err)
+	// A checkpointer that has been replaced must not pin the point, because the next one may be deleting it.
+	if _, err := e.alter(ctx, points.Change{Confirm: k.latest}); err != nil {
+		return pinOutcome{}, fmt.Errorf("confirm with the controller: %w", err)
 	}
 
 	pin := points.Pin{Point: point.ID, Name: r.Name}

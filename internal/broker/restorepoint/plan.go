@@ -106,7 +106,7 @@ func (p *planner) describeAbsence(ctx context.Context) error {
 func (p *planner) planPoint(ctx context.Context, c *contents) error {
 	image := p.engine.image()
 	p.plan.Point = &c.point.Summary
-	p.plan.Groups = p.withGroups(image)
+	p.plan.Groups = p.withGroups()
 	if running := image.Backup().Job; p.plan.Begun && running != nil && running.Source == p.plan.Source {
 		p.plan.Merge = running.Merge
 		p.plan.Groups = running.Groups

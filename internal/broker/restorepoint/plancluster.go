@@ -50,7 +50,7 @@ func (p *planner) planCluster(ctx context.Context, job *points.NewJob) error {
 	}
 
 	history, final := p.historyOf(image)
-	mayMerge := p.Merge && !final && image.Feature(points.Feature) >= points.GroupsLevel
+	mayMerge := p.Merge && !final
 	if history != "" && !mayMerge {
 		p.plan.InUse = history
 		return nil
@@ -112,8 +112,6 @@ func (p *planner) historyOf(image *metadata.Image) (history string, final bool) 
 		from := state.Restored.Source
 		return fmt.Sprintf("it was restored from point %s of cluster %s", from.Point, from.Folder.Cluster()),
 			from.Folder == p.series.folder
-	case image.Feature(points.Feature) == 0:
-		return fmt.Sprintf("it lacks the feature level %s=1, which klamm cluster upgrade raises", points.Feature), true
 	}
 
 	for t := range image.Topics() {

@@ -17,9 +17,9 @@ import (
 // This file is the part of a plan that restores one topic, or one queue.
 
 // withGroups reports whether the topic comes back with its groups. They know it by its name, so a copy has none.
-func (p *planner) withGroups(image *metadata.Image) bool {
+func (p *planner) withGroups() bool {
 	name, _, _ := strings.Cut(p.Topic, "/")
-	return p.Groups && !p.whole() && (p.As == "" || p.As == name) && image.Feature(points.Feature) >= points.GroupsLevel
+	return p.Groups && !p.whole() && (p.As == "" || p.As == name)
 }
 
 // namedTopics returns the topic that was asked for, if the point has it. A queue is followed by its other topics.

@@ -58,10 +58,10 @@ func (e *Engine) askCheckpointer(ctx context.Context, s *step) (*result, error) 
 
 // create waits a while for a point. The checkpointer may change meanwhile, and the ticket tells the next one what is wanted.
 func (e *Engine) create(ctx context.Context, q points.CreateQuery) (*points.Creation, error) {
-	if off := e.options(e.image()).off; off != "" { // the checkpointer may have an older release
+	if off := e.options(e.image()).off; off != "" {
 		return nil, code.Errorf(code.PolicyViolation, "%s", off)
 	}
-	if err := checkPinQuery(e.image(), q.Pin); err != nil {
+	if err := checkPinQuery(q.Pin); err != nil {
 		return nil, err
 	}
 	if q.Ticket == nil {
@@ -92,12 +92,10 @@ func (e *Engine) status(ctx context.Context) *points.Status {
 	image := e.image()
 	s := e.checkpointer.tracker.status(e, time.Now())
 	s.Broker = backup.Writer(image, e.cfg.NodeID)
-	if image.Feature(points.Feature) > 0 {
-		if r, err := e.askCheckpointer(ctx, &step{Kind: stepStatus}); err == nil {
-			s = r.Status
-		} else if s.Off == "" {
-			s.Late = reasonOf(err)
-		}
+	if r, err := e.askCheckpointer(ctx, &step{Kind: stepStatus}); err == nil {
+		s = r.Status
+	} else if s.Off == "" {
+		s.Late = reasonOf(err)
 	}
 
 	s.Restored = image.Backup().Restored

@@ -17,8 +17,6 @@ type survivors struct {
 	all []points.Head
 	// extended are older than the retention, and kept only by a pin or by the schedule. regular are the others.
 	regular, extended []points.Head
-	// pinned says that a pin keeps one of them.
-	pinned bool
 }
 
 // expire deletes the heads whose time is over, and the pins of points that are gone.
@@ -64,7 +62,6 @@ func (c *collector) expire(ctx context.Context, s repository, o options) (surviv
 
 	left := survivors{all: heads}
 	for _, h := range heads {
-		left.pinned = left.pinned || pinned[h.ID]
 		if isExtended(h) {
 			left.extended = append(left.extended, h)
 		} else {

@@ -66,20 +66,11 @@ func TestANamedPointKeepsItsObjectsAndNoOthers(t *testing.T) {
 	next.expect("tiered", 0, want)
 	next.Stop(1)
 
-	if refusal := w.lowerLevel(); !strings.Contains(refusal, "klamm backup release") {
-		t.Errorf("lowering the feature level gives %q", refusal)
-	}
 	w.ask(points.Query{Release: []points.ID{p.ID}})
 	w.until("its records have left the store", func() bool {
 		isOwn := func(key string) bool { return strings.HasPrefix(key, w.id()) }
 		return !slices.ContainsFunc(w.store.holding("wanted"), isOwn) && len(w.store.keys(points.TrashExtension)) == 0
 	})
-
-	w.until("the level can be lowered", func() bool { return w.lowerLevel() == "" })
-	_, err := w.try(points.Query{Create: &points.CreateQuery{Pin: &points.PinQuery{Name: "too-early"}}})
-	if !strings.Contains(fmt.Sprint(err), "klamm cluster upgrade") {
-		t.Errorf("at the lower level, a name gives %v", err)
-	}
 }
 
 func TestANameOutlastsItsCheckpointerAndEndsWithItsTime(t *testing.T) {
@@ -125,8 +116,5 @@ func TestTheScheduleKeepsTheLastPointOfEachDayAndWeek(t *testing.T) {
 	scheduled := w.ask(points.Query{List: &points.Choice{}}).Listing.Scheduled
 	if scheduled[last[1].ID] != points.Weekly || scheduled[last[9].ID] != points.Daily || len(scheduled) != 4 {
 		t.Errorf("the schedule keeps %v", scheduled)
-	}
-	if refusal := w.lowerLevel(); !strings.Contains(refusal, points.KeyKeepDaily) {
-		t.Errorf("lowering the feature level gives %q", refusal)
 	}
 }

@@ -63,8 +63,8 @@ type result struct {
 	// Parts are the partitions that the broker leads. After a hold, Ends has those that were not held.
 	Parts []part `json:"parts,omitempty"`
 	Ends  []part `json:"ends,omitempty"`
-	// Inputs are the topics that groups with state read, as far as the broker coordinates them. Release 0.6 reports only
-	// those of share groups. Unsure says that a coordinator has not answered.
+	// Inputs are the topics that groups with state read, as far as the broker coordinates them.
+	// Unsure says that a coordinator has not answered.
 	Inputs []points.UUID `json:"queues,omitempty"`
 	Unsure bool          `json:"unsure,omitempty"`
 

@@ -2,14 +2,11 @@ package restorepoint_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/protocol/points"
@@ -255,18 +252,6 @@ func TestPointsCanBeTurnedOffAgain(t *testing.T) {
 	w.write("events", 0, "one")
 	w.point()
 
-	lower := func() error {
-		response, err := w.admin.UpdateFeatures(w.ctx, false,
-			kadm.FeatureUpdate{Feature: points.Feature, MaxVersionLevel: 0, UpgradeType: 2})
-		if err == nil && len(response) > 0 {
-			err = response.Error()
-		}
-		return err
-	}
-	if err := lower(); !errors.Is(err, kerr.InvalidUpdateVersion) {
-		t.Errorf("lowering the feature level while there are points: %v", err)
-	}
-
 	w.set("", points.KeyScope, points.ScopeNone)
 	_, err := w.try(points.Query{Create: &points.CreateQuery{}})
 	if err == nil || !strings.Contains(err.Error(), points.KeyScope) {
@@ -278,5 +263,4 @@ func TestPointsCanBeTurnedOffAgain(t *testing.T) {
 	if left := w.store.keys("/points/"); len(left) > 0 {
 		t.Errorf("the store still has %v", left)
 	}
-	w.must(lower())
 }

@@ -225,8 +225,6 @@ func (t *tracker) status(e *Engine, now time.Time) *points.Status {
 		Broker:      e.cfg.NodeID,
 		IntervalMs:  o.interval.Milliseconds(),
 		RetentionMs: o.retention.Milliseconds(),
-
-		ScheduleAtRisk: o.schedule.isSet() && !o.pins,
 	}
 
 	t.change(func() {

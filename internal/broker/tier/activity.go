@@ -42,18 +42,8 @@ func (e *Engine) Activity(ctx context.Context, cluster string, q tiering.WatchQu
 		}
 	}
 
-	// Release 0.5 writes no marks, and a cluster may have been rolled back to it.
 	if wait == 0 {
-		interval := v.options.uploadInterval
-		if q.UploadIntervalMs > 0 {
-			interval = millis(q.UploadIntervalMs)
-		}
-
-		err = e.visitUploads(ctx, v.image, cluster, func(o objectstore.Object) {
-			if o.Modified.After(markedUntil) {
-				note(o.Key, o.Modified, interval+patience(e.cfg.MarkInterval))
-			}
-		})
+		err = e.noteUnmarkedUploads(ctx, cluster, q, markedUntil, note)
 	}
 	return &tiering.Activity{Latest: hex.EncodeToString(signs.Sum(nil)), WaitMs: wait.Milliseconds()}, err
 }

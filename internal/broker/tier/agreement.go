@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
@@ -136,7 +135,7 @@ func countVotes(image *metadata.Image, self int32, incarnation wire.UUID, found 
 
 	var senior *metadata.Broker
 	for _, b := range image.Brokers() {
-		agrees := b.StoreLevel() >= tiering.StoreLevel // earlier levels write no marks
+		agrees := writesMarks(b)
 		isSeen := slices.ContainsFunc(found, func(s storedMark) bool { return s.Broker == b.ID })
 
 		isCurrent := b.ID != self || b.Incarnation == incarnation

@@ -184,7 +184,7 @@ func (m *marker) checkShared(ctx context.Context, brokers []int32) (err error) {
 // lacksMark reports whether a broker writes marks, and none was found. b may be nil.
 func lacksMark(found []storedMark, b *metadata.Broker) bool {
 	isOwn := func(s storedMark) bool { return s.Broker == b.ID }
-	return b != nil && b.StoreLevel() >= tiering.StoreLevel && !slices.ContainsFunc(found, isOwn)
+	return b != nil && writesMarks(b) && !slices.ContainsFunc(found, isOwn)
 }
 
 // countMissed notes the brokers without a mark at a renewal. mu is held.

@@ -64,7 +64,7 @@ func (d *draft) replaceable() []tiering.Extent {
 		return nil
 	}
 
-	// Release 0.5 replaces a small last extent, however long it is.
+	// An old store's writer may replace a small last extent, however long it is.
 	tail := tailLimits{bytes: small, ageMs: maxMergeAge.Milliseconds()}.tail(d.Extents, d.Extents[n-1].LastUpload)
 	return d.Extents[n-max(1, len(tail)):]
 }

@@ -196,22 +196,3 @@ func (l *leader) checkAdopted(ctx context.Context, own *tiering.Manifest, origin
 func (l *leader) wroteAll(m *tiering.Manifest) bool {
 	return !slices.ContainsFunc(m.All(), func(e tiering.Extent) bool { return !l.wrote(e) })
 }
-
-// hasLastExtent reports whether a manifest lists the last extent of its source, or a copy. That is all that tells what
-// release 0.5 has adopted.
-func (l *leader) hasLastExtent(ctx context.Context, own, source *tiering.Manifest) (bool, error) {
-	if source.Start == source.End {
-		return true, nil
-	}
-
-	all := own.All()
-	i := tiering.Search(all, source.End-1)
-	if i == len(all) {
-		return false, nil
-	}
-
-	last := source.Summary()
-	extents, err := l.engine.store.unfold(ctx, all[i])
-	isLast := func(e tiering.Extent) bool { return e.End == last.End && e.LastUpload == last.LastUpload }
-	return slices.ContainsFunc(extents, isLast), err
-}

@@ -156,12 +156,7 @@ func (r *run) mark(t *transaction, e *entry) {
 	m := r.m
 	for _, leader := range slices.Sorted(maps.Keys(at)) {
 		marker := wire.WriteTxnMarkersRequestWritableTxnMarker{ProducerId: e.producer, ProducerEpoch: e.epoch, TransactionResult: e.state == PrepareCommit,
-			CoordinatorEpoch: r.env.Epoch, TransactionVersion: int8(e.version)}
-		if e.epoch == lastEpoch {
-			// Release 0.3 let clients write in this epoch, and a partition would take the marker for a late one. No transaction
-			// follows with this producer id, so none needs that protection.
-			marker.TransactionVersion = int8(Classic)
-		}
+			CoordinatorEpoch: r.env.Epoch, TransactionVersion: e.markerVersion()}
 		for _, p := range at[leader] {
 			if n := len(marker.Topics); n == 0 || marker.Topics[n-1].Name != p.Topic {
 				marker.Topics = append(marker.Topics, wire.WriteTxnMarkersRequestWritableTxnMarkerTopic{Name: p.Topic})

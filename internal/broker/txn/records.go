@@ -59,9 +59,7 @@ func parse(b []byte) (e entry, err error) {
 	}
 	e = entry{state: State(v.TransactionStatus), producer: v.ProducerId, epoch: v.ProducerEpoch, previous: v.PreviousProducerId, next: v.NextProducerId,
 		timeout: v.TransactionTimeoutMs, version: v.ClientTransactionVersion, started: v.TransactionStartTimestampMs, updated: v.TransactionLastUpdateTimestampMs}
-	if e.epoch < noEpoch { // release 0.3 let the last epoch overflow
-		e.epoch = lastEpoch
-	}
+	e.undoOverflow()
 	for i := range v.TransactionPartitions {
 		topic := strings.Clone(v.TransactionPartitions[i].Topic)
 		for _, index := range v.TransactionPartitions[i].PartitionIds {

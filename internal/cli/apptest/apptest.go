@@ -21,6 +21,7 @@ import (
 	"github.com/klamm/klamm/internal/kafka/ready"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/testing/advertise"
 )
 
 // patience is how long a command or a start may take on a machine that is busy. Only a failing test takes that long.
@@ -76,11 +77,27 @@ func Broker(t testing.TB, overrides ...string) string {
 // LoggingBroker is Broker for a test that reads the node's log.
 func LoggingBroker(t testing.TB, h slog.Handler, overrides ...string) string {
 	t.Helper()
+	return brokerOn(t, node.OSHost(), h, overrides)
+}
+
+// BrokerWithout is Broker for a node that does not report a feature to its clients.
+func BrokerWithout(t testing.TB, feature string) string {
+	t.Helper()
+	levels := new(advertise.Levels)
+	levels.Set(feature, 0)
+
+	host := node.OSHost()
+	host.Interceptor = levels
+	return brokerOn(t, host, slog.DiscardHandler, nil)
+}
+
+func brokerOn(t testing.TB, host node.Host, h slog.Handler, overrides []string) string {
+	t.Helper()
 	cfg, err := nodeconfig.Dev(t.TempDir(), "127.0.0.1:0", append([]string{"admin.listener="}, overrides...))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return run(t, cfg, node.OSHost(), h)().Info().Addr
+	return run(t, cfg, host, h)().Info().Addr
 }
 
 // Cluster runs a cluster of n nodes in this process until the test ends, and returns the addresses of its brokers and of

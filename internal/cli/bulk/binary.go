@@ -31,8 +31,8 @@ const (
 	blockBytes = 1 << 20
 	// openBytes limits the total size of the blocks that are not full yet.
 	openBytes = 64 << 20
-	// minCompressed is the size from which the encoder puts the content size into a frame. Releases up to 0.5 wrote
-	// smaller frames too, but cannot read them.
+	// minCompressed is the size from which the encoder puts the content size into a frame. Old exports have
+	// smaller frames too.
 	minCompressed = 256
 )
 

@@ -40,7 +40,12 @@ type broker struct {
 // newBroker runs a broker until the test ends.
 func newBroker(t *testing.T, overrides ...string) *broker {
 	t.Helper()
-	b := &broker{addr: apptest.Broker(t, overrides...)}
+	return brokerAt(t, apptest.Broker(t, overrides...))
+}
+
+func brokerAt(t *testing.T, addr string) *broker {
+	t.Helper()
+	b := &broker{addr: addr}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Fatal(err)

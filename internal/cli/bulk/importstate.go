@@ -90,15 +90,11 @@ func (i *importing) isComplete(ctx context.Context) (bool, error) {
 	}
 
 	imported := i.begun.Records
-	if imported == 0 { // releases up to 0.5 did not count, so continue as after an interruption
-		ends, err := i.ends(ctx)
-		if err != nil {
+	if imported == 0 {
+		var err error
+		if imported, err = i.countOldImport(ctx); err != nil {
 			return false, err
 		}
-		for p, end := range ends {
-			imported += end - i.begun.Ends[p]
-		}
-		i.begun.Done = false
 	}
 
 	if imported < i.summary.records {

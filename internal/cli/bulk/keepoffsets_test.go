@@ -9,9 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/testing/testclient"
@@ -164,11 +164,7 @@ func TestOffsetsAreKeptOrRefused(t *testing.T) {
 
 func TestOffsetsAreNotKeptWithoutTheFeature(t *testing.T) {
 	t.Parallel()
-	b := newBroker(t)
-	request := kmsg.NewPtrUpdateFeaturesRequest()
-	request.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: mirroring.Feature, UpgradeType: 2}}
-	_, err := request.RequestWith(t.Context(), b.cl)
-	must(t, err)
+	b := brokerAt(t, apptest.BrokerWithout(t, mirroring.Feature))
 
 	b.expect(t, app.ExitRefused, "lacks the feature level", line(0, 5, "a"), "topic import t --keep-offsets")
 	if topics, err := b.adm.ListTopics(t.Context()); err != nil || topics.Has("t") {

@@ -13,7 +13,7 @@ func Noun(a *app.App, more ...*cobra.Command) *cobra.Command {
   klamm cluster health
   klamm cluster balancer
   klamm cluster config --all`,
-		info(a), healthCommand(a), balancerCommand(a), rebalance(a), config(a), id(a), upgrade(a), downgrade(a),
+		info(a), healthCommand(a), balancerCommand(a), rebalance(a), config(a), id(a), upgrade(a),
 		copyCluster(a), compare(a), recoverCluster(a), stored(a), restoreCluster(a))
 
 	c.AddCommand(more...)

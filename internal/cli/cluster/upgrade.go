@@ -13,8 +13,6 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/features"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/protocol/balancing"
-	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/releases"
 )
 
@@ -27,82 +25,16 @@ func upgrade(a *app.App) *cobra.Command {
 			"has added, and ends the way back: older releases can no longer join the cluster. The command fails\n" +
 			"if some nodes run an older release than others. It installs nothing, and leaves kraft.version as it is.",
 	}
-	conclude := func(all []features.Feature, changes []features.Change, dry bool) error {
-		tooOld := checkReleases(all)
-		if len(changes) > 0 {
-			a.Say("%s %s", app.Verb(dry, "raised", "would raise"), humanize.Count(len(changes), "feature level"))
-			sayConsequences(a, changes)
-		} else if tooOld == nil {
-			a.Say("nothing to raise: the feature levels are the highest that the nodes support")
-		}
-		return tooOld
-	}
-	return changingLevels(a, c, features.Upgrade, conclude)
-}
-
-// downgrade returns klamm cluster downgrade.
-func downgrade(a *app.App) *cobra.Command {
-	c := &cobra.Command{
-		Use: "downgrade", Short: "Turn off Klamm's own feature levels, before a rollback to an earlier release",
-		Args:    app.Exactly(),
-		Example: "  klamm cluster downgrade --dry-run\n  klamm cluster downgrade\n  klamm cluster downgrade --to 0.5",
-		Long: "Lower the feature levels that begin with klamm. to 0, so that nodes of release 0.4 can join the\n" +
-			"cluster again. What depends on them stops, such as the balancer. Partitions stay where they are,\n" +
-			"and running moves finish. klamm cluster upgrade raises the levels again.\n\n" +
-			"--to 0.5 lowers only the levels of restore points, mirrors, teams and queues, which is enough for that release.\n" +
-			"The points have to be deleted first. --to 0.6 keeps them, but no queue may have leases or be paused.\n\n" +
-			"A cluster that has klamm.version=1 cannot go back, because it was created or upgraded with release 0.8.",
-	}
-	release := c.Flags().String("to", "0.4", "the `RELEASE` to roll back to: 0.4, 0.5, 0.6 or 0.7")
-	_ = c.RegisterFlagCompletionFunc("to", app.CompleteValues("0.4", "0.5", "0.6", "0.7"))
-
-	plans := map[string]func([]features.Feature) []features.Change{
-		"0.4": features.Downgrade,
-		"0.5": features.DowngradeTo05,
-		"0.6": features.DowngradeTo06,
-		"0.7": features.DowngradeTo07,
-	}
-	c.PreRunE = func(c *cobra.Command, _ []string) error {
-		if plans[*release] == nil {
-			return app.Usage(c, "--to %s: write 0.4, 0.5, 0.6 or 0.7", *release)
-		}
-		return nil
-	}
-
-	plan := func(all []features.Feature) []features.Change { return plans[*release](all) }
-	conclude := func(_ []features.Feature, changes []features.Change, dry bool) error {
-		levels := humanize.Count(len(changes), "feature level")
-		switch {
-		case len(changes) == 0 && *release != "0.4":
-			a.Say("nothing to lower: release %s knows all features that are on", *release)
-		case len(changes) == 0:
-			a.Say("nothing to lower: none of Klamm's own features is on")
-		case dry:
-			a.Say("would lower %s", levels)
-		default:
-			a.Say("lowered %s; you can now install release %s, on one node at a time", levels, *release)
-		}
-		return nil
-	}
-	return changingLevels(a, c, plan, conclude)
-}
-
-// changingLevels lets c make the changes that plan returns, or only validate them in a dry run. It prints them, and
-// then calls conclude.
-func changingLevels(
-	a *app.App, c *cobra.Command,
-	plan func([]features.Feature) []features.Change,
-	conclude func(all []features.Feature, changes []features.Change, dry bool) error,
-) *cobra.Command {
 	form := app.OutputFlag(c)
 	dry := app.DryRunFlag(c)
+
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, _ []string) error {
 		all, err := features.Describe(ctx, cl)
 		if err != nil {
 			return err
 		}
 
-		changes := plan(all)
+		changes := features.Upgrade(all)
 		if !*dry {
 			if err := features.Apply(ctx, cl, changes); err != nil {
 				return err
@@ -119,7 +51,14 @@ func changingLevels(
 			}
 		}
 
-		return conclude(all, changes, *dry)
+		tooOld := checkReleases(all)
+		if len(changes) > 0 {
+			a.Say("%s %s", app.Verb(*dry, "raised", "would raise"), humanize.Count(len(changes), "feature level"))
+			sayConsequences(a, changes)
+		} else if tooOld == nil {
+			a.Say("nothing to raise: the feature levels are the highest that the nodes support")
+		}
+		return tooOld
 	})
 	return c
 }
@@ -134,12 +73,13 @@ func printChanges(a *app.App, form *app.Form, changes []features.Change) error {
 	})
 }
 
-// sayConsequences says what raised levels start, and how to go back.
+// sayConsequences says what raised levels start, and how to go back. The first two are low only under a controller of
+// releases.Oldest.
 func sayConsequences(a *app.App, changes []features.Change) {
-	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Feature == balancing.Feature }) {
+	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Feature == releases.BalancerFeature }) {
 		a.Say("this lets the balancer move partitions, unless it is paused; klamm cluster balancer shows what it does")
 	}
-	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Feature == points.Feature && c.From == 0 }) {
+	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Feature == releases.BackupFeature && c.From == 0 }) {
 		a.Say("a cluster with a store now takes restore points; they upload compacted topics, including connectors' secrets, " +
 			"unless you set klamm.backup.scope=none")
 	}

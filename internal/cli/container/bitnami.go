@@ -28,7 +28,7 @@ func (s *Setup) hasBitnamiVolume() bool {
 	})
 }
 
-// warnOfBitnamiPort names a derived port that the container may not publish. Set-ups for release 0.5 rely on that port.
+// warnOfBitnamiPort names a derived port that the container may not publish.
 func (s *Setup) warnOfBitnamiPort() {
 	all := s.listeners("advertised.listeners")
 	if len(all) != 1 || all[0].port == "9092" || !strings.HasPrefix(s.name("advertised.listeners"), bitnamiPrefix) {

@@ -207,11 +207,7 @@ func (s *Setup) setDataDir() {
 		return
 	}
 
-	// Release 0.5 did not read Bitnami's file, so its data may be elsewhere.
-	inFile := s.names["log.dirs"] == "" && s.names["log.dir"] == "" && s.File == s.findBitnami("server.properties")
-	if inFile && hasData(dir) && !slices.ContainsFunc(strings.Split(named, ","), hasData) {
-		s.fail("%s names the directory %s, but the data is in %s; set KAFKA_LOG_DIRS=%[3]s", s.File, named, dir)
-	}
+	s.checkForOldData(named, dir)
 }
 
 // setAuthorizer replaces the authorizers that keep their ACLs in ZooKeeper.

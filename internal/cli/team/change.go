@@ -195,7 +195,7 @@ func alterTeam(
 	if r.Groups, err = nextGroups(c, old); err != nil {
 		return r, err
 	}
-	if err := cmp.Or(status.CheckLimits(old.Limits, r.Limits), status.CheckGroups(r.Groups)); err != nil {
+	if err := cmp.Or(status.CheckLimits(old.Limits, r.Limits), teams.CheckGroups(r.Groups)); err != nil {
 		return r, err
 	}
 

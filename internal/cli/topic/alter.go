@@ -132,9 +132,7 @@ func (j alteration) planTopic(ctx context.Context, cl *client.Client, t kadm.Top
 	if len(refused) > 0 {
 		return planned, refused
 	}
-	if f := noteDisabling(ctx, cl, t, steps); f != nil {
-		return planned, []*failure.Error{f}
-	}
+	noteDisabling(ctx, cl, t, steps)
 
 	planned.steps = client.Map(steps, func(s settings.Step) step { return step{t.Topic, s} })
 	planned.change = impact.OfSteps(config, steps)

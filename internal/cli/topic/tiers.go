@@ -13,7 +13,6 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/planning"
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	fromstore "github.com/klamm/klamm/internal/client/restore"
 	"github.com/klamm/klamm/internal/client/settings"
@@ -47,22 +46,20 @@ func printTiers(t *tiers.Topic, w io.Writer, now time.Time) {
 	})
 }
 
-// noteDisabling adds the records that are lost to a step that turns a topic's tiering off. It fails if that is unsafe.
-func noteDisabling(ctx context.Context, cl *client.Client, t kadm.TopicDetail, plan []settings.Step) *failure.Error {
+// noteDisabling adds the records that are lost to a step that turns a topic's tiering off.
+func noteDisabling(ctx context.Context, cl *client.Client, t kadm.TopicDetail, plan []settings.Step) {
 	i := slices.IndexFunc(plan, func(s settings.Step) bool {
 		return s.Key == tiering.KeyEnable && tiering.IsTrue(client.Deref(s.Old)) && !tiering.IsTrue(client.Deref(s.New))
 	})
 	if i < 0 {
-		return nil
+		return
 	}
 
 	status, _ := tiers.Describe(ctx, cl, tiers.Options{Topics: []string{t.Topic}}) // a topic's owner may not be allowed to
-	offsets, f := status.CheckDisabling(t)
-	if offsets > 0 {
+	if offsets := status.OnlyInStore(t.Topic); offsets > 0 {
 		plan[i].Note = fmt.Sprintf("deletes about %s from the store, unless a follower's disk has them",
 			humanize.Count(offsets, "record"))
 	}
-	return f
 }
 
 // orFromStore lets klamm topic restore bring a topic back from the store if the command line asks for that.

@@ -47,7 +47,7 @@ func (p Policy) Allows(a acl.Action) bool {
 	return acl.Explain(acl.Pointers(p.entries), p.options, a).Allowed
 }
 
-// Identify asks a broker who the client is. The result is zero on Apache Kafka, and on Klamm before 0.6.
+// Identify asks a broker who the client is. The result is zero on Apache Kafka.
 func Identify(ctx context.Context, cl *client.Client) (auth.Identity, error) {
 	return identify(ctx, cl, nil)
 }

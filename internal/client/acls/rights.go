@@ -17,8 +17,8 @@ import (
 // unreported stands for authorized operations that a broker has left out.
 const unreported = math.MinInt32
 
-// Lacks reports whether the client is known to lack one of some rights. It needs no right itself. Apache Kafka, and
-// Klamm before 0.6, tell only about the cluster and about named topics and groups.
+// Lacks reports whether the client is known to lack one of some rights. It needs no right itself. Apache Kafka
+// tells only about the cluster and about named topics and groups.
 func Lacks(ctx context.Context, cl *client.Client, rights ...auth.Right) (bool, error) {
 	for asked := range slices.Chunk(rights, auth.MaxRights) {
 		question, _ := json.Marshal(asked) // numbers and strings

@@ -60,8 +60,7 @@ func ask(ctx context.Context, cl *client.Client, q points.Query, what string) (*
 		return nil, &failure.Error{
 			Code: failure.CodeNotHere,
 			What: "this cluster has no restore points",
-			Why:  "the broker is Apache Kafka, or release 0.5 or older",
-			Try:  "upgrade all nodes, and run klamm cluster upgrade",
+			Why:  "the broker is Apache Kafka",
 		}
 	}
 	return answer, nil

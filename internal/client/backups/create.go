@@ -2,7 +2,6 @@ package backups
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
@@ -37,7 +36,7 @@ func Create(ctx context.Context, cl *client.Client, o CreateOptions) (Point, err
 		answer, err := ask(ctx, cl, points.Query{Create: &q}, notCreated)
 		switch {
 		case err == nil && answer.Creation.Point != nil:
-			return created(answer.Creation, o)
+			return created(answer.Creation), nil
 		case err == nil:
 			q.Ticket = &answer.Creation.Ticket
 			progress = client.Deref(answer.Creation.Progress)
@@ -62,20 +61,12 @@ func Create(ctx context.Context, cl *client.Client, o CreateOptions) (Point, err
 	}
 }
 
-func created(c *points.Creation, o CreateOptions) (Point, error) {
+func created(c *points.Creation) Point {
 	point := PointOf(*c.Point)
-	switch {
-	case c.Pin != nil:
+	if c.Pin != nil {
 		point.addPin(*c.Pin)
-	case o.Pin != nil && point.Complete:
-		return Point{}, &failure.Error{
-			Code: failure.CodeNotHere,
-			What: fmt.Sprintf("point %s is stored, but has no name, and expires like any other", point.Name),
-			Why:  "a broker runs release 0.6",
-			Try:  "upgrade all nodes, and run klamm cluster upgrade",
-		}
 	}
-	return point, nil
+	return point
 }
 
 // CheckPin fails if the name of a pin, which may be nil, is taken.

@@ -17,7 +17,7 @@ import (
 
 // Status is a [balancing.Status] with what clients derive from it. Its lists are never nil.
 type Status struct {
-	// Supported is false for Apache Kafka and release 0.4, which have no balancer. The state is then off.
+	// Supported is false for Apache Kafka, which has no balancer. The state is then off.
 	Supported bool            `json:"-"`
 	State     balancing.State `json:"state"`
 	Reason    string          `json:"reason"` // why the state is off, stalled or unknown
@@ -98,7 +98,7 @@ func Unsupported() *failure.Error {
 	return &failure.Error{
 		Code: failure.CodeNotHere,
 		What: "this cluster has no balancer",
-		Why:  "it runs Apache Kafka, or Klamm 0.4 or older",
+		Why:  "it runs Apache Kafka",
 		Try:  "klamm cluster rebalance, which balances any cluster once",
 	}
 }

@@ -13,20 +13,13 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/foundation/backoff"
-	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/mirroring"
-	"github.com/klamm/klamm/internal/protocol/points"
-	"github.com/klamm/klamm/internal/protocol/releases"
 )
 
 // timeout limits requests to every broker, so that one that does not answer does not delay the others.
 const timeout = 5 * time.Second
 
-// The upgrade types of UpdateFeatures (KIP-778).
-const (
-	upgradeOnly   = 1
-	safeDowngrade = 2
-)
+// upgradeOnly is the upgrade type of UpdateFeatures that lowers no level (KIP-778).
+const upgradeOnly = 1
 
 // Feature is a feature with its levels.
 type Feature struct {
@@ -130,48 +123,6 @@ func Upgrade(all []Feature) []Change {
 	return changes
 }
 
-// Downgrade returns the changes that turn Klamm's own features off. The result is never nil.
-func Downgrade(all []Feature) []Change {
-	changes := []Change{}
-	for _, f := range all {
-		if f.Own() && f.Level > 0 {
-			changes = append(changes, Change{Feature: f.Name, From: f.Level, Own: true})
-		}
-	}
-	return changes
-}
-
-// DowngradeTo05 returns the changes that release 0.5 needs. The result is never nil.
-func DowngradeTo05(all []Feature) []Change {
-	return lowerTo(all, map[string]int16{
-		points.Feature:        0,
-		mirroring.Feature:     0,
-		metadata.TeamsFeature: 1,
-		metadata.QueueFeature: 1,
-		releases.Feature:      0,
-	})
-}
-
-// DowngradeTo06 returns the changes that release 0.6 needs. The result is never nil.
-func DowngradeTo06(all []Feature) []Change {
-	return lowerTo(all, map[string]int16{points.Feature: 1, mirroring.Feature: 1, metadata.QueueFeature: 1, releases.Feature: 0})
-}
-
-// DowngradeTo07 returns the change that release 0.7 needs, which the controller refuses. The result is never nil.
-func DowngradeTo07(all []Feature) []Change {
-	return lowerTo(all, map[string]int16{releases.Feature: 0})
-}
-
-func lowerTo(all []Feature, highest map[string]int16) []Change {
-	changes := []Change{}
-	for _, f := range all {
-		if level, ok := highest[f.Name]; ok && f.Level > level {
-			changes = append(changes, Change{Feature: f.Name, From: f.Level, To: level, Own: true})
-		}
-	}
-	return changes
-}
-
 // Unraised returns the names of Klamm's own features that all brokers support at a higher level.
 func Unraised(all []Feature) []string {
 	names := []string{}
@@ -224,10 +175,6 @@ func newRequest(changes []Change) *kmsg.UpdateFeaturesRequest {
 		update.Feature = change.Feature
 		update.MaxVersionLevel = change.To
 		update.UpgradeType = upgradeOnly
-		if change.To < change.From {
-			update.UpgradeType = safeDowngrade
-			update.AllowDowngrade = true
-		}
 		request.FeatureUpdates = append(request.FeatureUpdates, update)
 	}
 	return request

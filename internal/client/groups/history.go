@@ -63,7 +63,12 @@ func History(ctx context.Context, cl *client.Client, name string) ([]Rebalance, 
 	case text == nil && err != nil && !errors.Is(err, kerr.GroupIDNotFound):
 		return nil, err
 	case text == nil:
-		return nil, &failure.Error{Code: failure.CodeNotHere, What: "this cluster keeps no history of groups", Why: "the cluster keeps none: Apache Kafka does not, and neither did Klamm before version 0.3", Try: "klamm group describe " + humanize.Quote(name)}
+		return nil, &failure.Error{
+			Code: failure.CodeNotHere,
+			What: "this cluster keeps no history of groups",
+			Why:  "it runs Apache Kafka",
+			Try:  "klamm group describe " + humanize.Quote(name),
+		}
 	}
 	var entries []struct {
 		Began, Took   int64 // in ms; Took is -1 if it is not over yet

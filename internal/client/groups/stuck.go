@@ -17,8 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
-// ErrNoReport says that a broker does not know which of its groups are stuck. That is so with Apache Kafka, and with Klamm up
-// to 0.6.
+// ErrNoReport says that a broker does not know which of its groups are stuck. That is so with Apache Kafka.
 var ErrNoReport = errors.New("a broker does not report on its groups")
 
 // AskStuck asks each broker once which of its groups are stuck, and merges the reports. The result says so if a broker or a

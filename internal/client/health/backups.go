@@ -57,10 +57,6 @@ func JudgeBackups(s *points.Status, now time.Time) Result {
 		detail := fmt.Sprintf("broker %d has not been able to delete expired points %s\n%s\n%s",
 			s.Broker, tiers.Since(*s.Cleanup, now), s.Cleanup.Error, newest)
 		return Result{Backups, StatusWarning, detail, "klamm doctor"}
-	case s.ScheduleAtRisk:
-		detail := fmt.Sprintf("below %s=%d, a node of release 0.6 would delete the daily and weekly points",
-			points.Feature, points.PinsLevel)
-		return Result{Backups, StatusWarning, detail + "\n" + newest, "upgrade all nodes, and run klamm cluster upgrade"}
 	}
 	return Result{Backups, statusOK, newest, ""}
 }

@@ -60,9 +60,6 @@ func CounterpartOf(m *Stored, homeCluster string) Counterpart {
 // IsEmpty reports whether the source has no copies, and so needs no counterpart.
 func (c Counterpart) IsEmpty() bool { return len(c.topics) == 0 }
 
-// WithoutTopics returns an empty counterpart of the same mirror.
-func (c Counterpart) WithoutTopics() Counterpart { return Counterpart{name: c.name, mirror: c.mirror} }
-
 // seenFromSource returns a topic's record in the counterpart, or nil unless the source has its copy or is about to. A record
 // is there before the reversal locks the topic, so that no moment leaves the source with a read-only topic and no failover.
 func (t *Topic) seenFromSource(stopped bool) *Topic {

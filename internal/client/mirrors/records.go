@@ -220,7 +220,7 @@ type Status struct {
 	SourceLacks []string `json:"source_lacks,omitempty"`
 	// MissingUsers are the SCRAM users that only the cluster with the originals has.
 	MissingUsers []string `json:"missing_users,omitempty"`
-	// UsersCompared says that both clusters have revealed their users. Release 0.6 does not ask.
+	// UsersCompared says that both clusters have revealed their users.
 	UsersCompared bool `json:"users_compared,omitempty"`
 	// Deliveries has the target of each delay topic that a scheduler of the cluster with the originals delivers.
 	Deliveries map[string]string `json:"deliveries,omitempty"`

@@ -7,8 +7,7 @@ import (
 )
 
 const (
-	// formatCompressed is the first byte of a large status, and the gzip stream of a value in the usual format follows. Release
-	// 0.6 takes it for no status, and says that the service has not reported.
+	// formatCompressed is the first byte of a large status, and the gzip stream of a value in the usual format follows.
 	formatCompressed = '2'
 	// maxPlainStatus is the size above which a status is compressed. It names each topic of each group, so a million offsets
 	// would not fit into one write.

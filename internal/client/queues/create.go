@@ -107,7 +107,6 @@ type creation struct {
 	spec Spec
 
 	current   *settings.Resource // the configs that the group has
-	leases    bool               // see HasLeases
 	adopted   map[string]string  // the configs to set on an existing topic, or nil
 	deadTopic string
 	group     map[string]string      // the configs to set
@@ -133,9 +132,7 @@ func Create(ctx context.Context, cl *client.Client, name string, spec Spec) (cre
 		}
 	}
 	maps.Copy(c.group, spec.Group)
-	if err := c.planLease(ctx); err != nil {
-		return nil, err
-	}
+	c.planLease()
 
 	if err := c.validate(ctx); err != nil {
 		return c.missing, err
@@ -165,23 +162,10 @@ func (c *creation) planned(key string) int64 {
 
 // planLease gives a new queue leases. They are written down, because brokers of 0.7 have a fixed lock by default.
 // A queue that is only completed keeps what it has.
-func (c *creation) planLease(ctx context.Context) (err error) {
-	c.leases, err = HasLeases(ctx, c.cl)
-	if err != nil {
-		return err
-	}
-
-	switch {
-	case c.group[queue.KeyMaxRun] == "0" && !c.leases:
-		delete(c.group, queue.KeyMaxRun) // the lock is fixed anyway, and older brokers do not know the key
-	case c.group[queue.KeyMaxRun] != "", !c.isNew():
-	case c.leases:
+func (c *creation) planLease() {
+	if c.group[queue.KeyMaxRun] == "" && c.isNew() {
 		c.group[queue.KeyMaxRun] = DefaultMaxRun()
-	default:
-		c.note("%s", NoLeases(c.name))
 	}
-
-	return nil
 }
 
 func (c *creation) noteRetries() {
@@ -314,7 +298,7 @@ func (c *creation) validate(ctx context.Context) error {
 
 	group := maps.Clone(c.group)
 	delete(group, KeyDeadTopic)
-	if c.leases && c.isNew() {
+	if c.isNew() {
 		var err error
 		if group, err = WithoutWideLimits(group); err != nil {
 			return err

@@ -88,29 +88,6 @@ func TestAQueueRefusesAJobThatAsksForADelay(t *testing.T) {
 	}
 }
 
-func TestWithoutTheFeatureLevelANewQueueHasAFixedLockAndSaysSo(t *testing.T) {
-	f := newFixture(t, queues.Spec{Group: map[string]string{queue.KeyMaxRun: "0"}})
-
-	lower := kmsg.NewPtrUpdateFeaturesRequest()
-	lower.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
-		{Feature: "klamm.queue.version", MaxVersionLevel: 1, UpgradeType: 2},
-	}
-	f.must(lower.RequestWith(t.Context(), f.cl))
-
-	var notes strings.Builder
-	note := func(format string, args ...any) { fmt.Fprintf(&notes, format+"\n", args...) }
-	f.must(queues.Create(t.Context(), f.cl, "old", queues.Spec{Note: note}))
-	if f.describe("old").MaxRunMs != 0 || !strings.Contains(notes.String(), "klamm cluster upgrade") {
-		t.Errorf("got %+v and %s", f.describe("old"), &notes)
-	}
-
-	_, err := queues.Pause(t.Context(), f.cl, "old", queues.PauseOptions{})
-	if failure.From(err).Code != failure.CodeNotHere {
-		t.Errorf("got %v", err)
-	}
-	f.must(nil, queues.Delete(t.Context(), f.cl, "old", []string{"old"}))
-}
-
 func TestATopicIsAdoptedOnlyOnRequestAndWithoutHarmToItsReaders(t *testing.T) {
 	f := newFixture(t, queues.Spec{})
 	f.must(f.cl.Admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"retention.ms": new("3600000")}, "early"))

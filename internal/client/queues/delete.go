@@ -73,14 +73,7 @@ func Delete(ctx context.Context, cl *client.Client, name string, own []string) e
 
 // resetGroup removes the queue's configs of its group, which would outlast the group.
 func resetGroup(ctx context.Context, cl *client.Client, name string) error {
-	keys := []string{KeyAttempts, KeyMaxRetryDelay, KeyLock, KeyOrdering}
-	current := groupConfigs(ctx, cl, name)
-	for _, key := range []string{queue.KeyMaxRun, queue.KeyPaused} {
-		if _, known := current.Row(key); known || current.Err != nil { // older brokers refuse them
-			keys = append(keys, key)
-		}
-	}
-
+	keys := []string{KeyAttempts, KeyMaxRetryDelay, KeyLock, KeyOrdering, queue.KeyMaxRun, queue.KeyPaused}
 	changes := client.Map(slices.AppendSeq(keys, maps.Keys(GroupDefaults(""))), func(key string) settings.Change {
 		return settings.Change{Key: key, Op: kmsg.IncrementalAlterConfigOpDelete}
 	})

@@ -134,11 +134,6 @@ func (d *Description) readSettings(ctx context.Context, cl *client.Client) error
 	d.MaxRetryDelayMs, _ = group.Int(KeyMaxRetryDelay)
 	d.LockMs, _ = group.Int(KeyLock)
 	d.MaxRunMs, _ = group.Int(queue.KeyMaxRun)
-	if row, ok := group.Row(queue.KeyMaxRun); ok && row.IsDefault() {
-		if hasLeases, err := HasLeases(ctx, cl); err == nil && !hasLeases {
-			d.MaxRunMs = 0
-		}
-	}
 	d.Paused = shares.IsPaused(group)
 	d.Ordered = group.Value(KeyOrdering) != "none"
 	d.DeadTopic = group.Value(KeyDeadTopic)

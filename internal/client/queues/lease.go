@@ -1,20 +1,14 @@
 package queues
 
 import (
-	"context"
 	"maps"
-	"slices"
 	"strconv"
 	"time"
 
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/client/features"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/protocol/queue"
 )
-
-const featureName = "klamm.queue.version"
 
 // The limits of Kafka's share groups, which also apply to a group whose topic is not a queue yet.
 const (
@@ -22,29 +16,15 @@ const (
 	kafkaMaxLock     = time.Minute
 )
 
-// HasLeases reports whether the cluster has the feature level for queue.KeyMaxRun, pauses and the wider limits of queues.
-func HasLeases(ctx context.Context, cl *client.Client) (bool, error) {
-	all, err := features.Describe(ctx, cl)
-	return slices.ContainsFunc(all, func(f features.Feature) bool {
-		return f.Name == featureName && f.Level >= queue.LeaseLevel
-	}), err
-}
-
 // DefaultMaxRun returns the value of queue.KeyMaxRun for a new queue.
 func DefaultMaxRun() string { return millisText(queue.DefaultMaxRun) }
-
-// NoLeases says why a new queue of a cluster without HasLeases has a fixed lock, and how to change that.
-func NoLeases(name string) string {
-	return "queue " + name + " has a fixed lock, so a slow job can run twice; once all nodes run this release, run " +
-		"klamm cluster upgrade"
-}
 
 func leaseCommand(name string) string {
 	return "klamm queue alter " + humanize.Quote(name) + " --max-run 30m"
 }
 
 // WithoutWideLimits checks the configs that brokers accept only once a group's topic is a queue, and returns the others,
-// which a dry run can check before that. The cluster must have HasLeases.
+// which a dry run can check before that.
 func WithoutWideLimits(group map[string]string) (map[string]string, error) {
 	others := maps.Clone(group)
 

@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/shares"
 	"github.com/klamm/klamm/internal/protocol/queue"
@@ -23,18 +22,6 @@ func Pause(ctx context.Context, cl *client.Client, name string, o PauseOptions) 
 	paused, err := isPaused(ctx, cl, name)
 	if err != nil || paused {
 		return false, err
-	}
-
-	switch leases, err := HasLeases(ctx, cl); {
-	case err != nil:
-		return false, err
-	case !leases:
-		return false, &failure.Error{
-			Code: failure.CodeNotHere,
-			What: "queue " + name + " was not paused",
-			Why:  "that needs a higher feature level " + featureName,
-			Try:  "once all nodes run this release: klamm cluster upgrade",
-		}
 	}
 
 	return true, Spec{Group: map[string]string{queue.KeyPaused: "true"}, DryRun: o.DryRun}.setConfigs(ctx, cl, name)

@@ -16,7 +16,6 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/kafka/smallcluster"
-	"github.com/klamm/klamm/internal/protocol/points"
 )
 
 const (
@@ -289,7 +288,6 @@ func createTopic(ctx context.Context, cl *client.Client) error {
 		"segment.ms":             milliseconds(refreshInterval),
 		"segment.bytes":          new(strconv.Itoa(4 << 20)),
 		"message.timestamp.type": new("LogAppendTime"),
-		points.KeyInclude:        new("false"), // for brokers of 0.6, which do not know the topic
 	}
 
 	for {
@@ -301,8 +299,6 @@ func createTopic(ctx context.Context, cl *client.Client) error {
 		switch {
 		case errors.Is(err, kerr.TopicAlreadyExists):
 			return nil
-		case errors.Is(err, kerr.InvalidConfig) && configs[points.KeyInclude] != nil: // Apache Kafka lacks that key
-			delete(configs, points.KeyInclude)
 		default:
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/releases"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
@@ -105,27 +106,19 @@ func (p *pointRestore) checkFallback() error {
 		Code: failure.CodeRefused,
 		What: fmt.Sprintf("nothing is restored, because this cluster is in use, and cannot get the records of %s from point %s",
 			humanize.Some(lost, 3, "and other topics"), p.query.Point),
-		Why: fmt.Sprintf("%s, and it lacks the feature level %s=%d", p.plan.InUse, points.Feature, points.GroupsLevel),
-		Try: "upgrade all nodes, run klamm cluster upgrade, and then this again; or --latest, which restores only tiered records",
+		Why: p.plan.InUse,
+		Try: "if nodes run release " + releases.Oldest + ", finish the upgrade; or --latest, which restores only tiered records",
 	}
 }
 
-// checkSkipped fails unless the plan skips all topics that the options name.
+// checkSkipped fails unless the point has all topics that the options skip.
 func (p *pointRestore) checkSkipped() error {
 	for _, name := range p.Skip {
-		i := slices.IndexFunc(p.plan.Topics, func(t points.PlannedTopic) bool { return t.Name == name })
-		switch {
-		case i < 0:
+		if !slices.ContainsFunc(p.plan.Topics, func(t points.PlannedTopic) bool { return t.Name == name }) {
 			return &failure.Error{
 				Code: failure.CodeNotFound,
 				What: fmt.Sprintf("--skip %s: point %s has no such topic", name, p.query.Point),
 				Try:  "--dry-run without --skip lists its topics",
-			}
-		case p.plan.Topics[i].Action != points.ActionSkip:
-			return &failure.Error{
-				Code: failure.CodeNotHere,
-				What: "a broker of release 0.6 cannot skip a topic",
-				Try:  "upgrade all nodes",
 			}
 		}
 	}

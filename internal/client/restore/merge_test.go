@@ -9,7 +9,6 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/backups"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/protocol/points"
 )
 
 // withOrders starts a cluster whose point has records of orders, and leaves out those of logs.
@@ -112,27 +111,4 @@ func TestAConflictChangesNothingAndNamesTheWayOn(t *testing.T) {
 	if got := c.span("orders") + " " + c.span("connect-configs"); got != "0:5 0:1" {
 		t.Errorf("after the deletion, the topics have %s", got)
 	}
-}
-
-func TestAClusterThatCannotMergeLosesNoRecordsSilently(t *testing.T) {
-	t.Parallel()
-	store := t.TempDir()
-	old := withOrders(t, store)
-
-	c := start(t, store, withPoints)
-	lower := kmsg.NewPtrUpdateFeaturesRequest()
-	level := kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: points.Feature, MaxVersionLevel: 1, UpgradeType: 2}
-	lower.FeatureUpdates = append(lower.FeatureUpdates, level)
-	_, err := lower.RequestWith(t.Context(), c.Client)
-	c.must(err)
-	c.create("own", nil)
-	c.produce("own", 1)
-
-	_, err = Cluster(t.Context(), c.Client, Options{From: old.id()})
-	expectFailure(t, err, failure.CodeRefused, "records of orders", "klamm cluster upgrade", "--latest")
-	_, err = Topic(t.Context(), c.Client, "orders", "", Options{From: old.id(), Replace: true})
-	expectFailure(t, err, failure.CodeNotHere, "klamm cluster upgrade")
-
-	_, err = Topic(t.Context(), c.Client, "orders", "", Options{From: old.id()})
-	c.must(err)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/queue"
+	"github.com/klamm/klamm/internal/protocol/releases"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
@@ -93,8 +94,8 @@ func (p *pointRestore) checkTopic(status *points.Status) error {
 		return &failure.Error{
 			Code: failure.CodeNotHere,
 			What: fmt.Sprintf("this cluster cannot restore %s with its groups", p.topic),
-			Why:  fmt.Sprintf("that needs the feature level %s=%d", points.Feature, points.GroupsLevel),
-			Try:  "upgrade all nodes, and run klamm cluster upgrade",
+			Why:  "it runs release " + releases.Oldest + " with low feature levels",
+			Try:  "klamm cluster upgrade",
 		}
 	}
 	return nil

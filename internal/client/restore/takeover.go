@@ -3,6 +3,7 @@ package restore
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -68,11 +69,7 @@ func (r *restoration) watch(ctx context.Context, q tiering.WatchQuery) (time.Dur
 			return 0, err
 		}
 		if catalog.Activity == nil {
-			return 0, &failure.Error{
-				Code: failure.CodeNotHere,
-				What: "a broker of release 0.5 cannot check that taking over is safe",
-				Try:  "upgrade all nodes first, or restore without --take-over",
-			}
+			return 0, errors.New("the broker has not said whether the cluster still writes to the store")
 		}
 
 		wait := w.Observe(*catalog.Activity, time.Now())
@@ -105,20 +102,7 @@ func (r *restoration) wasRestored(ctx context.Context, topics []tiering.StoredTo
 		return r.journal.done[stepComplete], nil
 	}
 
-	// Release 0.5 kept no record, so only its topics tell.
-	for _, t := range topics {
-		if !r.existing.Has(t.Name) || r.journal.done[topicStep(t)] {
-			continue
-		}
-		source, f := r.sourceOf(ctx, t.Name)
-		if f != nil {
-			return false, f
-		}
-		if source == r.homeOf(t) {
-			return true, nil
-		}
-	}
-	return false, nil
+	return r.hasRestoredTopics(ctx, topics)
 }
 
 // changeOwner takes over for a cluster that was restored before, and changes nothing else.

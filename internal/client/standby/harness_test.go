@@ -238,19 +238,6 @@ func (w *world) quiet() {
 	}
 }
 
-func (w *world) lower() error {
-	q := kmsg.NewPtrUpdateFeaturesRequest()
-	q.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
-		{Feature: mirroring.Feature, MaxVersionLevel: 1, UpgradeType: 2},
-	}
-	a, err := q.RequestWith(w.t.Context(), w.cl)
-	w.must(err)
-	if a.ErrorCode != 0 {
-		return errors.New(client.Deref(a.ErrorMessage))
-	}
-	return nil
-}
-
 func (w *world) fails(err error, reason string) {
 	w.t.Helper()
 	if err == nil || !strings.Contains(err.Error(), reason) {

@@ -52,6 +52,5 @@ func TestAnIncarnationTellsWhereThePartitionsEndedAndPausesNothing(t *testing.T)
 			w.t.Errorf("got %+v, %+v and %+v", first, second, again)
 		}
 		w.expect("[0a 1a 2a 3b] 0/4/4", 1, 2, 3)
-		w.fails(w.lower(), "has taken over as a standby")
 	})
 }

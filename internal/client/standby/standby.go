@@ -19,7 +19,7 @@ import (
 )
 
 // errUnsupported says that a broker has ignored a query.
-var errUnsupported = fmt.Errorf("%w: the broker is Apache Kafka, or release 0.6 or older", errors.ErrUnsupported)
+var errUnsupported = fmt.Errorf("%w: the broker is Apache Kafka", errors.ErrUnsupported)
 
 // ask sends a query to a broker, or to the controller if to is the client itself.
 func ask(ctx context.Context, cl *client.Client, to kmsg.Requestor, q mirroring.Query) ([]mirroring.Result, error) {

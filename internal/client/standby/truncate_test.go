@@ -78,7 +78,6 @@ func TestAReplicaThatHasMissedTruncationsCannotBringRecordsBack(t *testing.T) {
 				w.truncate("first", 2)
 				w.append(2, plain(2, 6, "new")...)
 				w.truncate("second", 4)
-				w.fails(w.lower(), "not all its replicas are in sync")
 				if undeleted {
 					w.deleteAndRestore()
 				}
@@ -90,9 +89,6 @@ func TestAReplicaThatHasMissedTruncationsCannotBringRecordsBack(t *testing.T) {
 
 				w.Start(2)
 				w.InSync(w.t, topic)
-				w.must(w.lower())
-				_, err := standby.Truncate(w.t.Context(), w.cl, mirror, "third", []standby.Target{at(1)})
-				w.fails(err, "needs the feature level")
 			})
 		})
 	}
@@ -127,7 +123,6 @@ func TestALateAppendOfAnEarlierEpochIsRefused(t *testing.T) {
 		w.fails(w.try(mirroring.Append{End: 2, Epoch: 1}, keyed(-1, 2, "late")), "a failover has begun")
 		w.must(w.try(mirroring.Append{End: 2, Epoch: 2}, keyed(-1, 2, "b")))
 		w.expect("[0a 1a 2b] 0/3/3", 1, 2, 3)
-		w.fails(w.lower(), mirroring.KeyEpoch)
 	})
 }
 

@@ -155,9 +155,6 @@ func checkCluster(s Status, r Request) error {
 
 	f := &failure.Error{Code: failure.CodeNotHere, What: "could not create team " + r.Name}
 	switch {
-	case s.Cluster.Level < team.Version:
-		f.Why = "the feature klamm.teams.version is off, because nodes of an older release would not enforce the limits"
-		f.Try = "install this release on all nodes, then run klamm cluster upgrade"
 	case !s.Cluster.Authorizer:
 		f.Why = "the cluster has no authorizer, so every client may use every topic"
 		f.Try = "set authorizer.class.name=" + acl.StandardAuthorizer + " and super.users on all nodes; " +
@@ -171,7 +168,7 @@ func checkCluster(s Status, r Request) error {
 		f.Why = "it would own the dead letter topics of all teams"
 		f.Try = "choose another name"
 	default:
-		return cmp.Or(s.CheckLimits(team.Limits{}, r.Limits), s.CheckGroups(r.Groups))
+		return cmp.Or(s.CheckLimits(team.Limits{}, r.Limits), CheckGroups(r.Groups))
 	}
 	return f
 }

@@ -31,20 +31,11 @@ func GroupRights(name string, groups ...string) (entries []acl.Entry) {
 	return entries
 }
 
-// CheckGroups returns an error if a team of this cluster cannot have the groups.
-func (s Status) CheckGroups(groups []string) error {
+// CheckGroups returns an error if a team cannot have the groups.
+func CheckGroups(groups []string) error {
 	for _, group := range groups {
 		if err := team.CheckGroup(group); err != nil {
 			return failure.Invalid("%v", err)
-		}
-	}
-
-	if len(groups) > 0 && s.Cluster.Level < team.GroupsLevel {
-		return &failure.Error{
-			Code: failure.CodeNotHere,
-			What: "the teams of this cluster cannot have groups yet",
-			Why:  "nodes of an older release would not hold the members to their team's rates",
-			Try:  "install this release on all nodes, then run klamm cluster upgrade",
 		}
 	}
 	return nil

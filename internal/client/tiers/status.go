@@ -65,7 +65,6 @@ type Broker struct {
 	// Unseen are the brokers whose marks its store lacks. It is filled in only for the status of all topics.
 	Unseen []int32 `json:"unseen_brokers,omitempty"`
 
-	level    int16
 	marker   string
 	markers  []string
 	problems []tiering.Problem
@@ -179,7 +178,6 @@ func askBroker(ctx context.Context, cl *client.Client, id int32, q tiering.Repor
 	b.Snapshots = report.Snapshots
 	b.Cleanup = report.Cleanup
 	b.Marking = report.Marking
-	b.level = report.Level
 	b.marker, b.markers = report.Marker, report.Markers
 	b.problems = report.Problems
 

@@ -3,8 +3,6 @@ package tiers
 import (
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
@@ -17,18 +15,9 @@ func TestATopicWithoutLeadersIsStillTiered(t *testing.T) {
 	}
 }
 
-func TestTurningTieringOffCountsWhatGoesAndWaitsForTheUpgrade(t *testing.T) {
-	topic := kadm.TopicDetail{Topic: "logs", Partitions: kadm.PartitionDetails{0: {Replicas: []int32{1, 2}}}}
-	s := Status{
-		Brokers: []Broker{{ID: 1, Store: "s3", level: tiering.StoreLevel}},
-		Topics:  sumUp([]Partition{{PartitionStatus: tiering.PartitionStatus{Topic: "logs", Start: 10, LocalStart: 70}}}),
-	}
-	if offsets, f := s.CheckDisabling(topic); offsets != 60 || f != nil {
-		t.Errorf("got %d, %v", offsets, f)
-	}
-
-	s.Brokers = append(s.Brokers, Broker{ID: 2, Store: "s3"})
-	if _, f := s.CheckDisabling(topic); f == nil {
-		t.Error("a broker of release 0.5 is accepted")
+func TestTurningTieringOffCountsWhatGoes(t *testing.T) {
+	s := Status{Topics: sumUp([]Partition{{PartitionStatus: tiering.PartitionStatus{Topic: "logs", Start: 10, LocalStart: 70}}})}
+	if offsets := s.OnlyInStore("logs"); offsets != 60 {
+		t.Errorf("got %d", offsets)
 	}
 }

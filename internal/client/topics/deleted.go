@@ -136,7 +136,7 @@ func Restore(ctx context.Context, cl *client.Client, from string, o RestoreOptio
 		return done, NotDeleted(from)
 	case errors.Is(err, kerr.InvalidPartitions), errors.Is(err, kerr.InvalidReplicationFactor):
 		f := failure.Wrap(err, "could not restore topic %s", from)
-		f.Why = "this cluster does not keep deleted topics; Klamm does from version 0.3 on"
+		f.Why = "this cluster does not keep deleted topics, because it runs Apache Kafka"
 		return done, f
 	}
 	return done, failure.Refusal(err, client.Deref(r.ErrorMessage), "could not restore topic %s", from)

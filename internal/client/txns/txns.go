@@ -229,8 +229,8 @@ func newOpen(p Producer, id string, d kadm.DescribedTransaction, complete bool, 
 		o.Finding = Unknown
 	case id == "", d.Err != nil, !IsOpen(d.State) || d.ProducerID != p.ProducerID || !d.Topics.Lookup(p.Topic, p.Partition):
 		o.Finding = Hanging
-		// A coordinator keeps only the outcome of the last transaction, not its partitions. In the last epoch, release 0.3 lost the
-		// markers of committed transactions.
+		// A coordinator keeps only the outcome of the last transaction, not its partitions. In the last epoch, an old log may lack
+		// the markers of committed transactions.
 		o.MaybeCommitted = p.ProducerEpoch == math.MaxInt16 || d.State == CompleteCommit && d.ProducerID == p.ProducerID
 	default:
 		o.Timeout, o.OpenSeconds = time.Duration(d.TimeoutMillis)*time.Millisecond, Since(d.StartTimestamp, now)

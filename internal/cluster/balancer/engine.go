@@ -83,7 +83,7 @@ func (e *Engine) Observe(delta *metadata.Delta, image *metadata.Image) {
 	e.image.Store(image)
 
 	ofBrokers := func(c metadata.ConfigResource) bool { return c.Type == metadata.BrokerResource }
-	changed := delta.Features || len(delta.Brokers) > 0 || slices.ContainsFunc(delta.Configs, ofBrokers)
+	changed := len(delta.Brokers) > 0 || slices.ContainsFunc(delta.Configs, ofBrokers)
 	if e.Leading() && (changed || slices.ContainsFunc(delta.Changed, endsMove)) {
 		e.planSoon()
 	}
@@ -143,7 +143,7 @@ func (e *Engine) layers(image *metadata.Image) config.Layers {
 func (e *Engine) current(image *metadata.Image) *Machine {
 	_, epoch, _ := e.Leader()
 	switch {
-	case !e.Leading() || image == nil || image.Feature(balancing.Feature) == 0:
+	case !e.Leading() || image == nil:
 		e.machine = nil
 	case e.machine == nil || e.epoch != epoch:
 		random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
@@ -174,10 +174,6 @@ func (e *Engine) describe(ctx context.Context) (wire.Message, error) {
 
 // Describe returns the balancer's status, wherever it runs. ask sends a request to the active controller.
 func (e *Engine) Describe(ctx context.Context, ask func(context.Context, wire.Message) (wire.Message, error)) *balancing.Status {
-	if image := e.image.Load(); image != nil && image.Feature(balancing.Feature) == 0 {
-		return withoutFeature() // and the controller may be too old for the request
-	}
-
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
 
@@ -240,9 +236,6 @@ func (e *Engine) round(ctx context.Context) (status *balancing.Status, interval,
 	m := e.current(survey.Image)
 	if m == nil {
 		e.mu.Unlock()
-		if survey.Image != nil && survey.Image.Feature(balancing.Feature) == 0 {
-			return withoutFeature(), 0, 0
-		}
 		return nil, 0, 0
 	}
 	began := time.Now()

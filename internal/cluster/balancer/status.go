@@ -1,20 +1,12 @@
 package balancer
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/placement"
 	"github.com/klamm/klamm/internal/protocol/balancing"
 )
-
-// withoutFeature returns the status of a cluster that has no balancer.
-func withoutFeature() *balancing.Status {
-	reason := fmt.Sprintf("the feature level %s is 0; once all nodes run this release, klamm cluster upgrade raises it",
-		balancing.Feature)
-	return newStatus(balancing.Off, reason)
-}
 
 func newStatus(state balancing.State, reason string) *balancing.Status {
 	return &balancing.Status{

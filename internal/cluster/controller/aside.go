@@ -14,10 +14,7 @@ import (
 // WhyDisksStay returns why no disk may be set aside, or "". static is the controller's configuration file.
 func WhyDisksStay(img *metadata.Image, keys *config.Set, static map[string]string) string {
 	env := Env{Static: static}
-	switch {
-	case !img.ComparesDisks():
-		return "a node runs an older release"
-	case !keys.Bool(config.Broker, slowdisk.KeyEnable, env.layers(img, nil)):
+	if !keys.Bool(config.Broker, slowdisk.KeyEnable, env.layers(img, nil)) {
 		return slowdisk.KeyEnable + " is false"
 	}
 	return ""

@@ -102,10 +102,3 @@ func TestAMoveToASlowDiskEnds(t *testing.T) {
 	s.wantProposal(0, 4, 2, 3, 1)
 	s.wantAfterUpkeep(2, 2, 3)
 }
-
-func TestDisksStayWhileANodeRunsAnOlderRelease(t *testing.T) {
-	s := newScenario(t, ids("1,2,3"))
-	if why := WhyDisksStay(s.img, s.env.Keys, nil); why != "a node runs an older release" {
-		t.Errorf("the reason is %q", why)
-	}
-}

@@ -25,11 +25,6 @@ func alterBackup(req *wire.AlterBackupRequest) Decision {
 		if asked.Sync {
 			return []metadata.Record{&wire.NoOpRecord{}}, &wire.AlterBackupResponse{}, nil
 		}
-		if img.Feature(points.Feature) == 0 {
-			return nil, nil, code.Errorf(code.PolicyViolation,
-				"Restore points need the feature level %s=1. Once all nodes run this release, run klamm cluster upgrade.",
-				points.Feature)
-		}
 
 		b := &backupChange{img: img, env: env, next: *img.Backup()}
 		if err := b.decide(&asked, req.BrokerId, req.BrokerEpoch); err != nil {
@@ -57,7 +52,7 @@ func (b *backupChange) decide(asked *points.Change, broker int32, epoch int64) e
 	case asked.Begin != nil:
 		return b.beginPoint(*asked.Begin)
 	case asked.Confirm != 0:
-		return b.confirm(asked.Confirm, asked.Retains)
+		return b.checkLatest(asked.Confirm)
 	case asked.Emptied != 0:
 		b.next.Kept, b.next.Purged = false, nil
 		return b.checkLatest(asked.Emptied)
@@ -86,17 +81,6 @@ func (b *backupChange) beginPoint(after points.ID) error {
 	b.next.Latest = max(b.next.Latest+1, points.ID(b.env.Now.UnixMilli()))
 	b.next.Kept = true
 	return nil
-}
-
-func (b *backupChange) confirm(latest points.ID, retains *bool) error {
-	if retains != nil {
-		b.next.Retains = *retains
-	}
-	if b.next.Retains && b.img.Feature(points.Feature) < points.PinsLevel {
-		return code.Errorf(code.PolicyViolation, "Keeping a point needs the feature level %s=%d; run klamm cluster upgrade.",
-			points.Feature, points.PinsLevel)
-	}
-	return b.checkLatest(latest)
 }
 
 func (b *backupChange) checkLatest(id points.ID) error {
@@ -134,25 +118,4 @@ func purgeFromPoints(img *metadata.Image, topics []*metadata.Topic) []metadata.R
 		}
 	}
 	return img.ChangeBackup(&next)
-}
-
-// backupNeeded returns what keeps points.Feature from being lowered to a level, or "".
-func backupNeeded(img *metadata.Image, level int16) string {
-	switch state := img.Backup(); {
-	case !metadata.BackupFits(withAllLoaded(img, state)):
-		return "more topics are being restored or purged than older releases can track; wait until that has finished"
-	case state.Job != nil && state.Job.Groups:
-		return "topics are being restored with their groups; wait until that has finished"
-	case state.Retains:
-		return "older releases would delete the named, daily and weekly restore points; release them with klamm backup " +
-			"release, and set " + points.KeyKeepDaily + " and " + points.KeyKeepWeekly + " to 0"
-	case level > 0:
-	case state.Restored != nil:
-		return "the cluster was restored from a point, and older releases would confuse its objects with the lost cluster's"
-	case state.Job != nil:
-		return "a topic is being restored from a point; wait for that, or delete it"
-	case state.Kept:
-		return "the store has restore points; set " + points.KeyScope + "=none, and delete them with klamm backup delete"
-	}
-	return ""
 }

@@ -96,7 +96,7 @@ type Order struct {
 // balancer has been turned off since it planned them.
 func Balance(orders []Order) Decision {
 	return func(img *metadata.Image, env *Env) ([]metadata.Record, wire.Message, error) {
-		if img.Feature(balancing.Feature) == 0 || !env.Keys.Bool(config.Broker, balancing.KeyEnable, env.layers(img, nil)) {
+		if !env.Keys.Bool(config.Broker, balancing.KeyEnable, env.layers(img, nil)) {
 			return nil, nil, nil
 		}
 
@@ -134,10 +134,7 @@ func (o *Order) decide(img *metadata.Image, env *Env, room *capacity) (*wire.Par
 }
 
 // placedByClient returns the tagged fields of a record in which a client places a partition, so that the balancer respects that.
-func placedByClient(img *metadata.Image, env *Env, tags *wire.Tags) *wire.Tags {
-	if img.Feature(balancing.Feature) == 0 {
-		return tags
-	}
+func placedByClient(env *Env, tags *wire.Tags) *wire.Tags {
 	return metadata.WithPlacer(tags, metadata.PlacedByClient, env.Now)
 }
 

@@ -224,6 +224,10 @@ func brokerHeartbeat(req *wire.BrokerHeartbeatRequest) Decision {
 			return nil, resp, nil
 		}
 		b := img.Broker(req.BrokerId)
+		if metadata.IsTooOld(b.Features) { // it registers again, and learns why it is refused
+			resp.ErrorCode = int16(code.StaleBrokerEpoch)
+			return nil, resp, nil
+		}
 		resp.IsCaughtUp = req.CurrentMetadataOffset >= b.Epoch
 		resp.IsFenced = b.Fenced
 		env.Sessions.Renew(b.ID, b.Epoch, env.Now)

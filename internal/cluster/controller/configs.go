@@ -230,7 +230,7 @@ func (a *alteration) decide(img *metadata.Image, env *Env, receiver int32) ([]*w
 		if err := alterDelayTopic(a.name, old, next); err != nil {
 			return nil, err
 		}
-		if err := checkMirrorTopic(img, a.name, next); err != nil {
+		if err := checkMirrorTopic(a.name, next); err != nil {
 			return nil, err
 		}
 		if err := limitTeamTopic(img, env, a.name, old, next); err != nil {
@@ -419,9 +419,6 @@ func settleAfter(img *metadata.Image, env *Env, recs []metadata.Record, resource
 // validateGroup checks a group's configs against the limits that the brokers set for groups. If the limits change later, groups
 // obey the nearest value that is allowed.
 func validateGroup(img *metadata.Image, env *Env, group string, values map[string]string) error {
-	if err := checkQueueFeature(img, values); err != nil {
-		return err
-	}
 	if err := checkGroupLimits(img, env, group, values); err != nil {
 		return err
 	}

@@ -58,11 +58,15 @@ func protectMoved(img *metadata.Image, env *Env, recs []metadata.Record) (more [
 	return more
 }
 
-// Activate returns what a new active controller writes first, or nothing. In the metadata of an older release it turns on
-// eligible leader replicas. The first controller of a cluster writes its file's min.insync.replicas, because from then on
-// the value comes from the metadata alone: brokers that disagreed on it could elect a leader that lacks records (KIP-966). It
-// also creates the first users and ACLs.
+// Activate returns what a new active controller writes first, or nothing. In the metadata of an older release it raises the
+// old feature levels, and turns on eligible leader replicas.
+//
+// The first controller of a cluster writes its file's min.insync.replicas, because from then on the value comes from the
+// metadata alone: brokers that disagreed on it could elect a leader that lacks records (KIP-966). It also creates
+// the first users and ACLs.
 func Activate(img *metadata.Image, env *Env) (recs []metadata.Record) {
+	recs = raiseOldLevels(img)
+
 	first := len(img.Brokers()) == 0 && img.NumTopics() == 0
 	old := img.Feature(metadata.ELRFeature) == 0 && !env.choseMinISR(img)
 	if old {

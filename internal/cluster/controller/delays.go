@@ -19,9 +19,6 @@ func prepareDelayTopic(img *metadata.Image, t *wire.CreateTopicsRequestCreatable
 	if name == "" {
 		return t, nil
 	}
-	if err := checkQueueFeature(img, values); err != nil {
-		return nil, err
-	}
 
 	target := img.Topic(name)
 	targetConfigs := img.Config(metadata.TopicResource, name)
@@ -111,5 +108,5 @@ func checkDelayRestoration(img *metadata.Image, old *metadata.DeletedTopic, name
 			"'%s' is a delay topic, and the scheduler knows it by its name; restore it under that name.", old.Name)
 	}
 
-	return checkQueueFeature(img, old.Configs)
+	return nil
 }

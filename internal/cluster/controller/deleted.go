@@ -117,7 +117,7 @@ func (c *creation) restore(t *wire.CreateTopicsRequestCreatableTopic, from strin
 		return err
 	}
 	configs := restoredConfigs(old, t.Name)
-	if err := checkMirrorTopic(c.img, t.Name, configs); err != nil {
+	if err := checkMirrorTopic(t.Name, configs); err != nil {
 		return err
 	}
 	epoch := int32(0)

@@ -33,10 +33,6 @@ func decideFailoverStep(img *metadata.Image, env *Env, text []byte) ([]metadata.
 	switch err := json.Unmarshal(text, &q); {
 	case err != nil:
 		return nil, nil, code.Errorf(code.InvalidRequest, "The step of a failover cannot be read: %v.", err)
-	case img.Feature(mirroring.Feature) < mirroring.StandbyLevel:
-		return nil, nil, code.Errorf(code.PolicyViolation,
-			"A standby needs the feature level %s=%d. Once all nodes run this release, run klamm cluster upgrade.",
-			mirroring.Feature, mirroring.StandbyLevel)
 	case q.Incarnation != "":
 		recs, err := beginIncarnation(img, env, q.Incarnation)
 		return recs, nil, err

@@ -8,10 +8,6 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/mirroring"
-	"github.com/klamm/klamm/internal/protocol/points"
-	"github.com/klamm/klamm/internal/protocol/releases"
-	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -41,8 +37,12 @@ func Bootstrap() (recs []metadata.Record) {
 	return recs
 }
 
-// CheckFeatures returns an error if a node does not support what is finalized. kind is Broker or Controller.
+// CheckFeatures returns an error if a node is too old, or does not support what is finalized. kind is Broker or Controller.
 func CheckFeatures(img *metadata.Image, kind string, id int32, supported []metadata.FeatureRange) error {
+	if metadata.IsTooOld(supported) {
+		return errTooOld(kind, id)
+	}
+
 	for name, level := range img.Features() {
 		r := rangeOf(supported, name)
 		if level >= r.Min && level <= r.Max {
@@ -125,7 +125,7 @@ func updateFeature(img *metadata.Image, env *Env, name string, level int16, kind
 	case level < current && kind == upgradeOnly:
 		return refuse("it is at %d, and the upgrade type allows no downgrade", current)
 	case level < current:
-		if why := needed(img, env, name, level); why != "" {
+		if why := needed(img, name, level); why != "" {
 			return refuse("it is at %d, which is needed: %s", current, why)
 		}
 	}
@@ -135,11 +135,7 @@ func updateFeature(img *metadata.Image, env *Env, name string, level int16, kind
 		}
 	}
 	for _, c := range img.Controllers() {
-		var features []metadata.FeatureRange
-		for _, f := range c.Features {
-			features = append(features, metadata.FeatureRange{Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion})
-		}
-		if r := rangeOf(features, name); level < r.Min || level > r.Max {
+		if r := rangeOf(metadata.FeaturesOf(c), name); level < r.Min || level > r.Max {
 			return refuse("controller %d supports versions %d to %d; install the same release on all nodes first", c.ControllerId, r.Min, r.Max)
 		}
 	}
@@ -155,24 +151,13 @@ func updateFeature(img *metadata.Image, env *Env, name string, level int16, kind
 }
 
 // needed returns what in the metadata cannot be expressed at a lower level of a feature, or "".
-func needed(img *metadata.Image, env *Env, name string, level int16) string {
-	switch name {
-	case metadata.KRaftFeature:
+func needed(img *metadata.Image, name string, level int16) string {
+	switch {
+	case name == metadata.KRaftFeature:
 		return "the voters are known by their directories"
-	case releases.Feature:
+	case strings.HasPrefix(name, "klamm."):
 		return "the cluster may have stored what earlier releases cannot read, so it cannot go back to them"
-	case metadata.QueueFeature:
-		return queuesNeeded(img, env, level)
-	case metadata.TeamsFeature:
-		return teamsNeeded(img, level)
-	case tiering.Feature:
-		return tiersNeeded(img)
-	case points.Feature:
-		return backupNeeded(img, level)
-	case mirroring.Feature:
-		return mirrorsNeeded(img, level)
-	case metadata.VersionFeature:
-	default:
+	case name != metadata.VersionFeature:
 		return ""
 	}
 	if level < versionOfELR && img.Feature(metadata.ELRFeature) > 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/releases"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -75,12 +76,6 @@ func (c *cluster) must(err error) {
 	}
 }
 
-func (c *cluster) setBackupLevel(level int16) error {
-	recs, err := updateFeature(c.img, c.env, points.Feature, level, safeDowngrade)
-	c.apply(recs)
-	return err
-}
-
 func (c *cluster) deletionOfAll(how string) *wire.DeleteTopicsRequest {
 	q := &wire.DeleteTopicsRequest{Tags: wire.OneTag(tagged.Restorable, []byte(how))}
 	for t := range c.img.Topics() {
@@ -89,19 +84,11 @@ func (c *cluster) deletionOfAll(how string) *wire.DeleteTopicsRequest {
 	return q
 }
 
-func namesUpgrade(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "klamm cluster upgrade")
-}
-
 func TestAnyNumberOfTopicsIsRestoredDeletedAndForgotten(t *testing.T) {
 	for _, count := range []int{metadata.MaxForgotten, metadata.MaxForgotten + 1, 20_000} {
 		c := threeBrokers(t)
 		c.must(c.beginRestore(count))
-		if c.setBackupLevel(1) == nil {
-			t.Error("the level was lowered while the state has parts")
-		}
 		c.finishRestore()
-		c.must(c.setBackupLevel(1))
 
 		q := c.deletionOfAll("")
 		response := c.ask(q)
@@ -123,63 +110,29 @@ func TestAnyNumberOfTopicsIsRestoredDeletedAndForgotten(t *testing.T) {
 	}
 }
 
-func TestBelowTheLevelOfPartsARestoreIsRefusedAtOnceOrFinishes(t *testing.T) {
-	refused := 0
-	for count := 1300; count < 1310; count++ {
-		c := threeBrokers(t)
-		c.must(c.setBackupLevel(1))
-
-		if err := c.beginRestore(count); err != nil {
-			refused++
-			if !namesUpgrade(err) || c.img.NumTopics() > 0 {
-				t.Fatalf("%d topics exist after %v", c.img.NumTopics(), err)
-			}
-			c.must(c.setBackupLevel(points.PartsLevel))
-			c.must(c.beginRestore(count))
-		}
-		c.finishRestore()
-	}
-
-	if refused == 0 || refused == 10 {
-		t.Errorf("%d of 10 sizes were refused, so they are not around the limit", refused)
-	}
-}
-
-func TestALargePurgeNeedsTheLevelOfParts(t *testing.T) {
+func TestALargePurgeIsTracked(t *testing.T) {
 	const count = 2700
 	c := threeBrokers(t)
 	c.must(c.beginRestore(count))
 	c.finishRestore()
 	c.must(c.changeBackup(0, points.Change{Begin: new(points.ID)}))
 
-	c.must(c.setBackupLevel(1))
-	if err := c.tryAsk(c.deletionOfAll("now")); !namesUpgrade(err) || c.img.NumTopics() != count {
-		t.Fatalf("%d topics exist after %v", c.img.NumTopics(), err)
-	}
-
-	c.must(c.setBackupLevel(points.PartsLevel))
 	c.must(c.tryAsk(c.deletionOfAll("now")))
 	if n := len(c.img.Backup().Purged); n != count {
 		t.Fatalf("%d topics are purged", n)
 	}
 
 	c.must(c.changeBackup(0, points.Change{Scrubbed: c.img.Backup().Purged}))
-	c.must(c.setBackupLevel(1))
 }
 
-func TestALargeRestoreThatRelease06BeganFinishesOnceAllNodesAreUpgraded(t *testing.T) {
+func TestALargeRestoreThatRelease06BeganFinishes(t *testing.T) {
 	c := threeBrokers(t)
 	c.must(c.beginRestore(1500))
-	c.apply([]metadata.Record{
-		&wire.FeatureLevelRecord{Name: points.Feature, FeatureLevel: 1},
-		&wire.RegisterControllerRecord{ControllerId: 9},
-	})
+	c.img = apply(c.img,
+		&wire.FeatureLevelRecord{Name: releases.BackupFeature, FeatureLevel: 1},
+		metadata.BackupRecord(c.img.Backup()))
 
-	if err := c.changeBackup(0, points.Change{Loaded: c.img.Backup().Job.ID}); !namesUpgrade(err) {
-		t.Fatalf("beside a node of an older release: %v", err)
-	}
-
-	c.apply([]metadata.Record{&wire.UnregisterControllerRecord{ControllerId: 9}})
+	c.apply(Activate(c.img, c.env))
 	c.finishRestore()
 }
 

@@ -1,8 +1,6 @@
 package controller
 
 import (
-	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -13,40 +11,6 @@ import (
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/queue"
 )
-
-// queueSetting returns the config of a resource that needs the highest level of metadata.QueueFeature, as key=value, and
-// that level. It is 0 if none needs the feature.
-func queueSetting(values map[string]string) (setting string, level int16) {
-	const ordering, strict = "klamm.share.ordering", "key_strict"
-
-	switch target := delay.Target(values); {
-	case queue.IsPaused(values):
-		return queue.KeyPaused + "=true", queue.LeaseLevel
-	case queue.AsksForLeases(values):
-		return queue.KeyMaxRun + "=" + values[queue.KeyMaxRun], queue.LeaseLevel
-	case strings.TrimSpace(values[ordering]) == strict:
-		return ordering + "=" + strict, 1
-	case target != "":
-		return delay.KeyTarget + "=" + target, 1
-	}
-
-	return "", 0
-}
-
-// checkQueueFeature refuses configs that a node of an older release would ignore.
-func checkQueueFeature(img *metadata.Image, values map[string]string) error {
-	setting, level := queueSetting(values)
-	return checkQueueLevel(img, setting, level)
-}
-
-func checkQueueLevel(img *metadata.Image, setting string, level int16) error {
-	if img.Feature(metadata.QueueFeature) < level {
-		return code.Errorf(code.InvalidConfig,
-			"%s needs the feature level %s=%d. Once all nodes run this release, run klamm cluster upgrade.",
-			setting, metadata.QueueFeature, level)
-	}
-	return nil
-}
 
 // checkGroupLimits returns an error if one of a group's numbers is outside the limits that the brokers set. A queue has wider
 // ones. A group with queue.KeyMaxRun counts as a queue, so that a copy can be configured before its topic exists.
@@ -61,12 +25,10 @@ func checkGroupLimits(img *metadata.Image, env *Env, group string, values map[st
 		}
 
 		lowest, highest := env.Keys.Limits(key, layers)
-		err = checkRange(key, n, lowest, highest)
-		if err != nil && widens {
+		if widens {
 			lowest, highest = queue.Widen(key, lowest, highest)
-			err = cmp.Or(checkRange(key, n, lowest, highest), checkQueueLevel(img, key+"="+values[key], queue.LeaseLevel))
 		}
-		if err != nil {
+		if err := checkRange(key, n, lowest, highest); err != nil {
 			return err
 		}
 	}
@@ -78,36 +40,8 @@ func isQueue(img *metadata.Image, name string) bool {
 	return queue.IsQueue(img.Config(metadata.TopicResource, name))
 }
 
-// widerSetting returns a group's config that only the wider limits of queues allow, as key=value, or "". Without them the
-// brokers would obey their own limit, and a job could be dead after fewer attempts than its queue has.
-func widerSetting(img *metadata.Image, env *Env, values map[string]string) string {
-	for _, key := range slices.Sorted(maps.Keys(values)) {
-		n, _ := strconv.ParseInt(values[key], 10, 64)
-		lowest, highest := env.Keys.Limits(key, env.layers(img, nil))
-		if _, widest := queue.Widen(key, lowest, highest); n > highest.Value && n <= widest.Value {
-			return key + "=" + values[key]
-		}
-	}
-
-	return ""
-}
-
-// queuesNeeded returns what keeps metadata.QueueFeature from being lowered to a level, or "".
-func queuesNeeded(img *metadata.Image, env *Env, level int16) string {
-	for resource, values := range img.ConfigResources() {
-		setting, needed := queueSetting(values)
-		if needed <= level && resource.Type == metadata.GroupResource && isQueue(img, resource.Name) {
-			setting, needed = widerSetting(img, env, values), queue.LeaseLevel
-		}
-		if setting != "" && needed > level {
-			return fmt.Sprintf("%s has %s; change or delete that first", resource.Name, setting)
-		}
-	}
-	return ""
-}
-
 // addQueueConfigs gives the topic of a job queue the configs that keep its jobs, and refuses other values for their keys.
-// They are stored, so they also hold on a node of an older release and in a copy of the topic.
+// They are stored, so they also hold in a copy of the topic.
 func addQueueConfigs(values map[string]string) error {
 	if !queue.IsQueue(values) {
 		return nil

@@ -89,7 +89,7 @@ func alterQuotas(img *metadata.Image, entity []wire.ClientQuotaRecordEntityData,
 			}
 			continue
 		}
-		if err := checkQuota(img, entity, op.KeyField, op.Value); err != nil {
+		if err := checkQuota(entity, op.KeyField, op.Value); err != nil {
 			return nil, err
 		}
 		if !set || value != op.Value {
@@ -103,9 +103,9 @@ func alterQuotas(img *metadata.Image, entity []wire.ClientQuotaRecordEntityData,
 }
 
 // checkQuota returns an error if an entity cannot have that quota.
-func checkQuota(img *metadata.Image, entity []wire.ClientQuotaRecordEntityData, key string, value float64) error {
+func checkQuota(entity []wire.ClientQuotaRecordEntityData, key string, value float64) error {
 	if team.IsKey(key) {
-		return checkTeamQuota(img, entity, key, value)
+		return checkTeamQuota(entity, key, value)
 	}
 
 	kind, known := quota.KindOf(key)

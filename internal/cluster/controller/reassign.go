@@ -43,7 +43,7 @@ func alterPartitionReassignments(req *wire.AlterPartitionReassignmentsRequest) D
 				}
 				seen[key] = true
 				if r != nil {
-					r.Tags = placedByClient(img, env, r.Tags)
+					r.Tags = placedByClient(env, r.Tags)
 					r.Tags = wantedAfterMove(img, &t.Partitions[rp.PartitionIndex], &rp, r.Tags)
 					recs = append(recs, r)
 				}

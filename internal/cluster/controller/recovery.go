@@ -14,7 +14,7 @@ import (
 // tell.
 
 // compares reports whether a replica has to report on its log before it can lead a partition with an empty ISR. A sole
-// replica has nothing to be compared with, and brokers of release 0.3 send no reports.
+// replica has nothing to be compared with.
 func (c *change) compares(id int32) bool {
 	b := c.img.Broker(id)
 	return len(c.Replicas) > 1 && b != nil && b.Reports()

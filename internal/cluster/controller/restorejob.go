@@ -134,9 +134,6 @@ func (b *backupChange) checkJob(asked *points.NewJob) error {
 	case b.next.Job != nil:
 		return code.Errorf(code.PolicyViolation,
 			"A restore from point %s is under way; wait for it, which klamm cluster health shows.", b.next.Job.Point)
-	case asked.Groups && b.img.Feature(points.Feature) < points.GroupsLevel:
-		return code.Errorf(code.PolicyViolation,
-			"A restore with groups needs the feature level %s=%d; run klamm cluster upgrade.", points.Feature, points.GroupsLevel)
 	case asked.LeaderEpoch < 0 || asked.LeaderEpoch > math.MaxInt32-2*epochJump,
 		asked.NextProducerID < 0 || asked.NextProducerID > math.MaxInt64-2*producerIDJump:
 		return code.Errorf(code.InvalidRequest, "The point's leader epochs or producer ids are used up.")
@@ -243,9 +240,6 @@ func (b *backupChange) restoreGroupConfigs(group string, values map[string]strin
 			return err
 		}
 	}
-	if err := checkQueueFeature(b.img, values); err != nil {
-		return err
-	}
 
 	b.recs = append(b.recs, metadata.ConfigRecords(metadata.ConfigResource{Type: metadata.GroupResource, Name: group}, values)...)
 	return nil
@@ -296,9 +290,6 @@ func (b *backupChange) createCopy(c *creation, t *points.Topic) (wire.UUID, erro
 
 	// The usual rules want the target of a delay topic to exist, and it may be part of the same job.
 	if delay.Target(t.Configs) != "" && c.img.Topic(t.Name) == nil {
-		if err := checkQueueFeature(c.img, t.Configs); err != nil {
-			return wire.UUID{}, err
-		}
 		return b.createUnchecked(c, t, c.unusedID())
 	}
 

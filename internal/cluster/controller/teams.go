@@ -21,16 +21,7 @@ const (
 )
 
 // checkTeamQuota returns an error if an entity cannot have that value for a key of teams.
-func checkTeamQuota(img *metadata.Image, entity []wire.ClientQuotaRecordEntityData, key string, value float64) error {
-	if img.Feature(metadata.TeamsFeature) < team.Version {
-		return code.Errorf(code.UnsupportedVersion, "Teams need the feature %s, which is off because older nodes would "+
-			"not enforce their limits. Install this release on all nodes, then run klamm cluster upgrade.",
-			metadata.TeamsFeature)
-	}
-	if team.IsGroupKey(key) && img.Feature(metadata.TeamsFeature) < team.GroupsLevel {
-		return code.Errorf(code.UnsupportedVersion, "Groups in teams need level %d of the feature %s. Install this "+
-			"release on all nodes, then run klamm cluster upgrade.", team.GroupsLevel, metadata.TeamsFeature)
-	}
+func checkTeamQuota(entity []wire.ClientQuotaRecordEntityData, key string, value float64) error {
 	if len(entity) != 1 || entity[0].EntityType != quota.User || entity[0].EntityName == nil {
 		return code.Errorf(code.InvalidRequest, "The quota %s is for teams, and %s cannot be one; name only a user.", key,
 			entityText(entity))
@@ -64,20 +55,6 @@ func checkTeamIsWhole(
 	}
 	return code.Errorf(code.InvalidRequest, "The limits of a team need %s, which %s would not have; use klamm team to "+
 		"create and delete teams.", team.KeyVersion, entityText(entity))
-}
-
-// teamsNeeded returns why the feature of teams cannot be lowered to a level, or "".
-func teamsNeeded(img *metadata.Image, level int16) string {
-	for _, t := range team.All(img) {
-		switch {
-		case level < team.Version:
-			return "team " + t.Name + " exists; delete all teams first"
-		case level < team.GroupsLevel && len(t.Groups(img)) > 0:
-			return "team " + t.Name + " has groups; remove them first with klamm team alter --remove-group"
-		}
-	}
-
-	return ""
 }
 
 // teamGrowth holds the topics and partitions of one request to the limits of their teams, whoever asks.

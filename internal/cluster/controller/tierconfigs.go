@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/klamm/klamm/internal/foundation/code"
@@ -56,7 +55,7 @@ func alterTieredTopic(img *metadata.Image, env *Env, name string, old, next map[
 		// Otherwise the topic would be restored again when it is tiered the next time.
 		delete(next, tiering.KeyRestoreFrom)
 		delete(next, tiering.KeyTakeOver)
-		return checkDisabling(img, img.Topic(name))
+		return nil
 	case !tiering.Enabled(next):
 		return nil
 	case !tiering.Enabled(old):
@@ -85,12 +84,6 @@ func alterTieredTopic(img *metadata.Image, env *Env, name string, old, next map[
 
 // checkTierSupport returns an error unless every broker is configured for tiered topics.
 func checkTierSupport(img *metadata.Image) error {
-	if img.Feature(tiering.Feature) == 0 {
-		return code.Errorf(code.InvalidConfig,
-			"%s=true needs the feature level %s=1. Once all nodes run this release, run klamm cluster upgrade.",
-			tiering.KeyEnable, tiering.Feature)
-	}
-
 	for _, b := range img.Brokers() {
 		if !b.HasStore() && !b.StoreDiffers() {
 			return code.Errorf(code.InvalidConfig,
@@ -195,22 +188,4 @@ func hasAbandonedTiers(img *metadata.Image, t *metadata.Topic) bool {
 		}
 	}
 	return false
-}
-
-// tiersNeeded returns what keeps tiering.Feature from being lowered, or "".
-func tiersNeeded(img *metadata.Image) string {
-	for resource, values := range img.ConfigResources() {
-		if resource.Type == metadata.TopicResource && tiering.Enabled(values) {
-			return fmt.Sprintf("topic %s has %s=true; turn that off, or delete the topic", resource.Name, tiering.KeyEnable)
-		}
-	}
-	for d := range img.DeletedTopics() {
-		if tiering.Enabled(d.Configs) {
-			return fmt.Sprintf("the deleted topic %s is tiered, and can be restored; delete it for good", d.Name)
-		}
-	}
-	for range img.Tiers() {
-		return "uploaded records are still being deleted; try again in a few minutes"
-	}
-	return ""
 }

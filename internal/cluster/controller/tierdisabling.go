@@ -12,27 +12,7 @@ import (
 // The replicas of a tiered partition begin at different offsets, and followers of any other partition delete what their
 // leader lacks. So when tiering is turned off, each entry goes through two phases before it is abandoned.
 
-// olderStoreBroker returns a broker with a store that does not know those phases, or nil.
-func olderStoreBroker(img *metadata.Image) *metadata.Broker {
-	for _, b := range img.Brokers() {
-		if level := b.StoreLevel(); level > 0 && level < tiering.StoreLevel {
-			return b
-		}
-	}
-	return nil
-}
-
 func isReplicated(p metadata.Partition) bool { return len(p.Replicas) > 1 }
-
-// checkDisabling returns an error if a topic could lose records that its disks have when its tiering is turned off.
-func checkDisabling(img *metadata.Image, topic *metadata.Topic) error {
-	if b := olderStoreBroker(img); b != nil && slices.ContainsFunc(topic.Partitions, isReplicated) {
-		return code.Errorf(code.InvalidConfig,
-			"Broker %d runs release 0.5, which can lose records of '%s' after %s is turned off; upgrade it first.",
-			b.ID, topic.Name, tiering.KeyEnable)
-	}
-	return nil
-}
 
 // switchTiering returns the records that follow a change of a config, if it turns a topic's tiering off, or on again before
 // that is complete.

@@ -105,26 +105,21 @@ func TestAnAdoptionRaisesLeaderEpochsAndProducerIDs(t *testing.T) {
 	}
 }
 
-func TestTheFeatureStaysUntilTheLastObjectsAreDeleted(t *testing.T) {
+func TestAnEntryStaysUntilItsTopicIsForgotten(t *testing.T) {
 	c := newTieredCluster(t)
 	c.alter(TierTrim, metadata.Tier{}, nil)
-	lower := func() bool {
-		update := wire.UpdateFeaturesRequestFeatureUpdateKey{Feature: tiering.Feature, UpgradeType: safeDowngrade}
-		c.ask(&wire.UpdateFeaturesRequest{FeatureUpdates: []wire.UpdateFeaturesRequestFeatureUpdateKey{update}})
-		return c.img.Feature(tiering.Feature) == 0
-	}
 
 	for _, next := range []metadata.Record{
 		metadata.KeepDeleted(c.id.Topic, metadata.Deletion{}),
 		metadata.ForgetDeleted(c.id.Topic),
 	} {
-		if c.alter(TierRemove, metadata.Tier{}, nil) == code.None || lower() {
-			t.Fatalf("the entry or the feature has gone before %T", next)
+		if c.alter(TierRemove, metadata.Tier{}, nil) == code.None {
+			t.Fatalf("the entry has gone before %T", next)
 		}
 		c.apply([]metadata.Record{next})
 	}
-	if lower() || c.alter(TierRemove, metadata.Tier{}, nil) != code.None || !lower() {
-		t.Error("the feature has to stay exactly as long as the entry")
+	if c.alter(TierRemove, metadata.Tier{}, nil) != code.None {
+		t.Error("the entry cannot be removed")
 	}
 }
 
@@ -166,16 +161,6 @@ func TestALaterClusterWithAStoreGivesOutLaterProducerIDs(t *testing.T) {
 	next.env.Now = lost.env.Now.Add(time.Second)
 	if first := allocate(next); first <= survivor {
 		t.Errorf("its ids begin at %d, and a producer of the lost cluster has %d", first, survivor)
-	}
-}
-
-func TestTieringIsTurnedOffOnlyWhenAllBrokersKnowThePhases(t *testing.T) {
-	c := newTieredCluster(t)
-	for level, want := range map[int16]code.Error{1: code.InvalidConfig, tiering.StoreLevel: code.None} {
-		c.giveStores(tiering.StoreLevel, level)
-		if err := checkDisabling(c.img, c.img.Topic("pay.events")); code.Of(err) != want {
-			t.Errorf("with a broker of level %d: %v", level, err)
-		}
 	}
 }
 

@@ -130,7 +130,7 @@ func (c *creation) create(t *wire.CreateTopicsRequestCreatableTopic, result *wir
 	if err != nil {
 		return err
 	}
-	if err := checkMirrorTopic(c.img, t.Name, values); err != nil {
+	if err := checkMirrorTopic(t.Name, values); err != nil {
 		return err
 	}
 	if err := limitTeamTopic(c.img, c.env, t.Name, nil, values); err != nil {
@@ -366,7 +366,7 @@ func manual(img *metadata.Image, env *Env, topic wire.UUID, n int32, brokers []i
 	if len(p.Isr) == 0 {
 		return none, code.Errorf(code.InvalidReplicaAssignment, "All brokers of the manual assignment of partition %d are fenced or in controlled shutdown; name one that is alive.", n)
 	}
-	p.Tags = placedByClient(img, env, nil)
+	p.Tags = placedByClient(env, nil)
 	return p, nil
 }
 

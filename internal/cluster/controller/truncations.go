@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/klamm/klamm/internal/foundation/config"
@@ -111,29 +110,4 @@ func judgeTruncation(
 func needsFloor(img *metadata.Image, env *Env, topic string, configs map[string]string) bool {
 	policy := env.Keys.List(config.Topic, "cleanup.policy", env.layers(img, configs))
 	return slices.Contains(policy, "compact") || img.NeedsStore(topic)
-}
-
-// truncationsNeeded returns a partition with a replica that may have yet to carry out a truncation, or "". Older releases would
-// keep its records.
-func truncationsNeeded(img *metadata.Image) string {
-	describe := func(t *metadata.Topic) string {
-		for i, p := range t.Partitions {
-			if p.Truncations != "" && len(p.ISR) < len(p.Replicas) {
-				return fmt.Sprintf("a failover has truncated %s-%d, and not all its replicas are in sync", t.Name, i)
-			}
-		}
-		return ""
-	}
-
-	for t := range img.Topics() {
-		if why := describe(t); why != "" {
-			return why + "; wait until they are"
-		}
-	}
-	for d := range img.DeletedTopics() {
-		if why := describe(d.Topic); why != "" {
-			return why + "; the topic is deleted, so delete it for good"
-		}
-	}
-	return ""
 }

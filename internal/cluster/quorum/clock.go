@@ -11,8 +11,8 @@ import (
 	"github.com/klamm/klamm/internal/foundation/cadence"
 )
 
-// restingHeartbeats is how many heartbeats fit into an election timeout while the log does not change. Voters of release 0.4
-// count every tick of their own, so there have to be several.
+// restingHeartbeats is how many heartbeats fit into an election timeout while the log does not change. There are
+// several, so that one late heartbeat starts no election.
 const restingHeartbeats = 2
 
 // clock wakes the loop for raft's ticks and the periodic work. While the log does not change, it wakes the loop less often, for

@@ -46,7 +46,7 @@ func (p *pulse) answer(q *wire.BrokerHeartbeatRequest, now time.Time) *wire.Brok
 		return nil
 	}
 	b := p.image.Broker(q.BrokerId)
-	if b == nil || b.Epoch != q.BrokerEpoch {
+	if b == nil || b.Epoch != q.BrokerEpoch || metadata.IsTooOld(b.Features) {
 		return nil
 	}
 	if p.heard == nil {

@@ -65,14 +65,6 @@ var (
 		"divide the patterns among several connectors, or remove old files", maxFiles)
 )
 
-// knownLogs returns the logs of the cursors, except those that release 0.5 may have guessed from a name.
-func (t *tracker) knownLogs() (logs []string) {
-	for _, c := range t.cursors(func(c *cursor) bool { return !c.legacy || c.path == c.log }) {
-		logs = append(logs, c.log)
-	}
-	return logs
-}
-
 // visit notes that a file has a name, and opens it if it is new.
 func (t *tracker) visit(n name) error {
 	info, err := os.Stat(n.path)

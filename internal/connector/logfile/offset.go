@@ -11,9 +11,9 @@ const (
 	// numbered and reused.
 	slotField     = "slot"
 	offsetVersion = 1
-	// unwrappedVersion has the same fields. It stops release 0.5, which would ignore line.format.
+	// unwrappedVersion has the same fields. It says that line.format is not plain.
 	unwrappedVersion = 2
-	// revisionField is missing from the offsets of release 0.5, which ignores it.
+	// revisionField is missing from legacy offsets.
 	revisionField = "revision"
 )
 
@@ -30,7 +30,7 @@ type offset struct {
 	finished       bool  // the file was rotated, and is read to its end
 	compressedSize int64 // of a finished archive, which saves decompressing it after a restart
 
-	legacy    bool // release 0.5 has written it
+	legacy    bool // see upgradeCursors
 	unwrapped bool // line.format is not plain
 }
 

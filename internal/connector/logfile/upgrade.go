@@ -24,3 +24,11 @@ func (t *tracker) upgradeCursors(added []*file) {
 		}
 	}
 }
+
+// knownLogs returns the logs of the cursors, except those that release 0.5 may have guessed from a name.
+func (t *tracker) knownLogs() (logs []string) {
+	for _, c := range t.cursors(func(c *cursor) bool { return !c.legacy || c.path == c.log }) {
+		logs = append(logs, c.log)
+	}
+	return logs
+}

@@ -26,7 +26,7 @@ type lastStart struct {
 	status wire.ReplicaStatus
 }
 
-// readLastStart returns false if the file is missing, as it is after release 0.3, or damaged.
+// readLastStart returns false if the file is missing or damaged.
 func readLastStart(d disk.FS, dir string) (s lastStart, ok bool, err error) {
 	f, err := d.Open(path.Join(dir, lastStartFile))
 	if errors.Is(err, fs.ErrNotExist) {

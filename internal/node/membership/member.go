@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/metadata"
@@ -66,7 +67,7 @@ func (m Member) RegisterController(ctx context.Context) error {
 			r := response.(*wire.ControllerRegistrationResponse)
 			switch e := code.Error(r.ErrorCode); {
 			case e == 0:
-				return nil
+				return m.checkPeers()
 			case e == code.UnsupportedVersion && r.ErrorMessage != nil:
 				return errors.New(*r.ErrorMessage)
 			default:
@@ -84,4 +85,10 @@ func (m Member) RegisterController(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// checkPeers returns an error if other nodes are too old for this release. The node has just registered.
+func (m Member) checkPeers() error {
+	active, _, _ := m.Cluster.link.Leader()
+	return controller.CheckPeers(m.Cluster.Image(), active)
 }

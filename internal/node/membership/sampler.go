@@ -57,7 +57,7 @@ func (s *sampler) next(d *commitlog.Dir, now time.Time) (sample slowdisk.Sample,
 // diskReport returns what the next heartbeat says for the comparison of disks. Each log directory has a sampler.
 func (b *Broker) diskReport(samplers []sampler, now time.Time) slowdisk.Report {
 	report := slowdisk.Report{Known: b.Replicas.SlowDisks()}
-	if image := b.Cluster.Image(); image.NumActive() < 2 || !image.ComparesDisks() {
+	if b.Cluster.Image().NumActive() < 2 {
 		clear(samplers)
 		return report
 	}

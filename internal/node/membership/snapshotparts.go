@@ -43,28 +43,20 @@ func (c *courier) sendSnapshot(ctx context.Context, addr string, q *wire.RaftReq
 
 // sendInParts sends one message in requests like q.
 func sendInParts(ctx context.Context, conn *peer.Conn, q wire.RaftRequest, message []byte) error {
-	whole := q
-	whole.Messages = []wire.RaftRequestMessage{{Data: message}}
 	if len(message) <= partBytes {
-		_, err := callRaft(ctx, conn, &whole)
+		q.Messages = []wire.RaftRequestMessage{{Data: message}}
+		_, err := callRaft(ctx, conn, &q)
 		return err
 	}
 
-	// The first part is empty. Releases up to 0.6 ignore it, and get the whole message instead.
-	parts := slices.AppendSeq([][]byte{nil}, slices.Chunk(message, partBytes))
 	header := partHeader{Transfer: rand.Uint64(), Total: uint64(len(message))}
 	q.Messages = nil
 
-	for _, part := range parts {
+	for part := range slices.Chunk(message, partBytes) {
 		field, _ := binary.Append(nil, binary.BigEndian, header) // fails only for types without a fixed size
 		q.Tags = wire.OneTag(tagged.SnapshotPart, append(field, part...))
 
-		a, err := callRaft(ctx, conn, &q)
-		if err != nil {
-			return err
-		}
-		if _, confirmed := a.Tags.Field(tagged.SnapshotPart); !confirmed {
-			_, err := callRaft(ctx, conn, &whole)
+		if _, err := callRaft(ctx, conn, &q); err != nil {
 			return err
 		}
 

@@ -234,7 +234,7 @@ func (t *Transport) Receive(q *wire.RaftRequest, step func(*raftpb.Message)) *wi
 		if encoded, err = t.incoming.add(part); err != nil {
 			return refuse(err)
 		}
-		a.Tags = wire.OneTag(tagged.SnapshotPart, nil)
+		a.Tags = wire.OneTag(tagged.SnapshotPart, nil) // a leader of releases.Oldest expects this confirmation
 	}
 
 	messages := make([]*raftpb.Message, len(encoded))

@@ -31,9 +31,6 @@ func voterAt(n byte) quorum.Voter {
 	return quorum.Voter{ID: int32(n), Directory: wire.UUID{15: n}, Endpoints: []metadata.Endpoint{{Listener: "CONTROLLER", Host: string('0' + n), Port: 1}}}
 }
 
-// toOlderRelease is the id of a sender whose tagged fields the receiver ignores, as release 0.6 does.
-const toOlderRelease = 6
-
 // receiver is a table that has only Raft.
 type receiver struct {
 	t    *Transport
@@ -48,9 +45,6 @@ func (r receiver) Lookup(_ string, key int16) *rpc.API {
 		q, d := new(wire.RaftRequest), wire.NewDecoder(c.Body)
 		if q.Decode(&d, 0); d.Err() != nil {
 			panic(d.Err())
-		}
-		if q.SenderId == toOlderRelease {
-			q.Tags = nil
 		}
 		a := r.t.Receive(q, r.step)
 		clear(c.Body) // as the server reuses it
@@ -197,26 +191,23 @@ func TestAVoterOfAnotherClusterIsRefusedByName(t *testing.T) {
 	})
 }
 
-func TestASnapshotOfAnySizeArrivesOnceInEachRelease(t *testing.T) {
-	for _, sender := range []int32{1, toOlderRelease} {
-		for _, size := range []int{partBytes, partBytes + 1, 2 * partBytes} {
-			m := message(raftpb.MsgSnap, 0)
-			m.Snapshot = &raftpb.Snapshot{Data: bytes.Repeat([]byte("7 bytes"), size/7)}
-			for proto.Size(m) > size {
-				m.Snapshot.Data = m.Snapshot.Data[1:]
-			}
-
-			var got []*raftpb.Message
-			step := func(m *raftpb.Message) { got = append(got, m) }
-			couple(t, "cluster", step, func(t *testing.T, from *Transport, said *bytes.Buffer) {
-				from.self.ID = sender
-				from.Send(voterAt(2), m)
-				synctest.Wait()
-				if len(got) != 1 || !proto.Equal(got[0], m) {
-					t.Errorf("sender %d, %d bytes: %d messages arrived; the log says %q", sender, size, len(got), said)
-				}
-			})
+func TestASnapshotOfAnySizeArrivesOnce(t *testing.T) {
+	for _, size := range []int{partBytes, partBytes + 1, 2 * partBytes} {
+		m := message(raftpb.MsgSnap, 0)
+		m.Snapshot = &raftpb.Snapshot{Data: bytes.Repeat([]byte("7 bytes"), size/7)}
+		for proto.Size(m) > size {
+			m.Snapshot.Data = m.Snapshot.Data[1:]
 		}
+
+		var got []*raftpb.Message
+		step := func(m *raftpb.Message) { got = append(got, m) }
+		couple(t, "cluster", step, func(t *testing.T, from *Transport, said *bytes.Buffer) {
+			from.Send(voterAt(2), m)
+			synctest.Wait()
+			if len(got) != 1 || !proto.Equal(got[0], m) {
+				t.Errorf("%d bytes: %d messages arrived; the log says %q", size, len(got), said)
+			}
+		})
 	}
 }
 

@@ -64,8 +64,6 @@ type Entry struct {
 	API string
 	// Resource and Name are the type and the name of the object, and Detail says what happens to it.
 	Resource, Name, Detail string
-	// Names is what release 0.5 has logged instead of those three. Nil means only Name.
-	Names []string
 	// Outcome is how it has ended. Error is the code of a failure, and never its message, which may repeat a value.
 	Outcome Outcome
 	Error   string
@@ -135,21 +133,13 @@ func (l Log) write(message string, e Entry, args ...any) {
 		return
 	}
 
-	names := []string{shorten(e.Name)}
-	if e.Names != nil {
-		names = names[:0]
-		for _, name := range e.Names {
-			names = append(names, shorten(name))
-		}
-	}
-
 	var failure any
 	if e.Error != "" {
 		failure = e.Error
 	}
 
 	args = append(args, "principal", shorten(cmp.Or(e.Principal, auth.Anonymous.String())), "remote", e.Remote,
-		"client_id", shorten(e.ClientID), "api", e.API, "names", names, "error", failure,
+		"client_id", shorten(e.ClientID), "api", e.API, "error", failure,
 		"resource", e.Resource, "name", shorten(e.Name), "detail", shorten(e.Detail), "outcome", string(e.Outcome))
 	args = e.appendPerson(args)
 	if e.ForwardedFor != "" {

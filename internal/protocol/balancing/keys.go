@@ -1,6 +1,10 @@
 package balancing
 
-import "time"
+import (
+	"time"
+
+	"github.com/klamm/klamm/internal/protocol/releases"
+)
 
 // KeyPrefix begins the names of the balancer's keys.
 const KeyPrefix = "klamm.balancer."
@@ -29,5 +33,5 @@ const (
 // KeyDrain is the config of one broker that makes the balancer move all replicas away from it.
 const KeyDrain = "klamm.drain"
 
-// Feature is the feature level that the balancer needs.
-const Feature = "klamm.balancer.version"
+// Feature is 0 while a controller of releases.Oldest runs no balancer, and so takes no load reports.
+const Feature = releases.BalancerFeature

@@ -57,12 +57,12 @@ func admitted(t *testing.T, image *Image, recs ...Record) *Image {
 
 func TestTheStateOfRestorePointsSurvivesTheLogAndSnapshotsAtAnySize(t *testing.T) {
 	d := &driver{rand.New(rand.NewPCG(1, 2)), nil}
-	image := admitted(t, New("c"), &wire.FeatureLevelRecord{Name: points.Feature, FeatureLevel: points.PartsLevel})
+	image := New("c")
 
 	for step := range 60 {
 		want := d.nextBackup(*image.Backup())
 		recs := image.ChangeBackup(want)
-		if isBackupRecord(recs[0]) != BackupFits(want) {
+		if _, isWhole := recs[0].(*wire.NoOpRecord).Tags.Field(tagged.Backup); isWhole != fitsOneRecord(want) {
 			t.Fatalf("step %d: a state must be one record exactly if release 0.6 can read it", step)
 		}
 		if _, _, err := image.Apply(recs[:len(recs)-1], 1, 1); len(recs) > 1 && err == nil {

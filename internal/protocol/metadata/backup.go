@@ -21,14 +21,13 @@ func (i *Image) Backup() *points.State {
 	return i.backup
 }
 
-// BackupRecord returns the record that replaces the state of restore points, whatever its size. Release 0.5 would ignore
-// it, so it needs points.Feature.
+// BackupRecord returns the record that replaces the state of restore points, whatever its size.
 func BackupRecord(s *points.State) Record {
 	return &wire.NoOpRecord{Tags: wire.OneTag(tagged.Backup, encodeBackup(s))}
 }
 
-// BackupFits reports whether release 0.6 can read a state.
-func BackupFits(s *points.State) bool {
+// fitsOneRecord reports whether a state needs no parts.
+func fitsOneRecord(s *points.State) bool {
 	const purgedBytes = 25 // of each id in JSON
 	return len(s.Purged)*purgedBytes <= tagged.MaxPortableBytes && len(encodeBackup(s)) <= tagged.MaxPortableBytes
 }
@@ -36,13 +35,9 @@ func BackupFits(s *points.State) bool {
 // ChangeBackup returns the records that replace the state of restore points. They belong into one transaction.
 func (i *Image) ChangeBackup(next *points.State) []Record { return i.backupRecords(i.Backup(), next) }
 
-// backupRecords uses one record whenever the state fits. The feature level can be lowered only then, so release 0.6, which
-// skips the parts in the log, always finds a whole state behind them.
-//
-// Below points.PartsLevel, a large state is one record too. Admit refuses that, unless release 0.6 has left such a state.
-// A node of that release stops at the record, whereas it would skip parts and go on with a wrong state.
+// backupRecords uses one record whenever the state fits, and otherwise parts with the difference.
 func (i *Image) backupRecords(before, next *points.State) (recs []Record) {
-	if i.Feature(points.Feature) < points.PartsLevel || BackupFits(next) {
+	if fitsOneRecord(next) {
 		return []Record{BackupRecord(next)}
 	}
 

@@ -343,7 +343,7 @@ func FuzzParseRecord(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, err := ParseRecord(b)
-		if _, strict := parsePortable(b); strict == nil && err != nil {
+		if _, strict := parseLimited(b); strict == nil && err != nil {
 			t.Fatalf("a record that may be written cannot be read: %v", err)
 		}
 		if err != nil {

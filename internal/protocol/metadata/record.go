@@ -11,11 +11,7 @@ import (
 	"fmt"
 
 	"github.com/klamm/klamm/internal/foundation/code"
-	"github.com/klamm/klamm/internal/protocol/balancing"
-	"github.com/klamm/klamm/internal/protocol/mirroring"
-	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/releases"
-	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -32,9 +28,6 @@ const (
 	ELRFeature = "eligible.leader.replicas.version"
 	// GroupFeature says whether consumer groups can use the protocol of KIP-848.
 	GroupFeature = "group.version"
-	// QueueFeature says whether there can be delay topics, and share groups that hand out one record of each key at a time.
-	// Release 0.4 would ignore both. Level 2 is queue.LeaseLevel.
-	QueueFeature = "klamm.queue.version"
 	// ShareFeature says whether consumers can have share groups (KIP-932), and from level 2 on whether these have dead letters
 	// (KIP-1191).
 	ShareFeature = "share.version"
@@ -55,10 +48,6 @@ const (
 	MaxELR     int16 = 1
 	MaxGroup   int16 = 1
 	MaxStreams int16 = 1
-	// MaxBalancer is the level of new clusters: the controller moves replicas by itself.
-	MaxBalancer int16 = 1
-	// MaxQueue is the level of new clusters.
-	MaxQueue int16 = 2
 	// MaxShare is the level of new clusters: share groups with dead letters.
 	MaxShare int16 = 2
 	// MaxTransaction is the level of new clusters: producers get another epoch after each transaction.
@@ -67,25 +56,22 @@ const (
 
 // SupportedFeatures returns the levels that this build supports, sorted by name.
 func SupportedFeatures() []FeatureRange {
-	return []FeatureRange{
-		{ELRFeature, 0, MaxELR},
-		{GroupFeature, 0, MaxGroup},
-		{points.Feature, 0, points.MaxFeature},
-		{balancing.Feature, 0, MaxBalancer},
-		{mirroring.Feature, 0, mirroring.MaxFeature},
-		{QueueFeature, 0, MaxQueue},
-		{TeamsFeature, 0, MaxTeams},
-		{tiering.Feature, 0, tiering.MaxFeature},
+	all := []FeatureRange{{ELRFeature, 0, MaxELR}, {GroupFeature, 0, MaxGroup}}
+	for _, l := range releases.OldestLevels {
+		all = append(all, FeatureRange{l.Feature, 0, l.Level})
+	}
+
+	return append(all, []FeatureRange{
 		{releases.Feature, 0, releases.Level08},
 		{KRaftFeature, 0, MaxKRaft},
 		{VersionFeature, MinVersion, MaxVersion},
 		{ShareFeature, 0, MaxShare},
 		{StreamsFeature, 0, MaxStreams},
 		{TransactionFeature, 0, MaxTransaction},
-	}
+	}...)
 }
 
-// MaxRecordBytes is the size of the largest record that every release can read.
+// MaxRecordBytes is the size of the largest record that a controller writes.
 const MaxRecordBytes = 8 << 20
 
 // frameVersion is the version of the frame around a record's type and version.
@@ -105,7 +91,7 @@ func AppendRecord(b []byte, rec Record) []byte {
 // record alias b. The error is CORRUPT_MESSAGE for an unknown frame, type or version, and for extra bytes:
 // skipping a record would make images differ between nodes.
 //
-// It accepts any size, because releases 0.5 and 0.6 have committed records beyond their own limits.
+// It accepts any size, because old logs may have records beyond the limits of Admit.
 func ParseRecord(b []byte) (Record, error) { return parseRecord(b, wire.NewStoredDecoder) }
 
 func parseRecord(b []byte, newDecoder func([]byte) wire.Decoder) (Record, error) {

@@ -7,11 +7,8 @@ import (
 )
 
 // SlowDisksFeature is the name by which nodes say in their registration that they use package slowdisk. It is never finalized.
+// Only nodes of releases.Oldest look for it.
 const SlowDisksFeature = "klamm.slow.disks"
-
-// ComparesDisks reports whether all nodes have SlowDisksFeature. A leader without it would keep asking for a replica that is
-// set aside, and wait for it each time.
-func (i *Image) ComparesDisks() bool { return i.allSupport(SlowDisksFeature, 0) }
 
 // SlowDisk returns the disk in the list that has a broker's replica.
 func (p *Placement) SlowDisk(list slowdisk.List, broker int32) (disk slowdisk.Disk, ok bool) {

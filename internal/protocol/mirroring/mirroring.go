@@ -8,17 +8,14 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/releases"
 )
 
-// Feature is the feature whose level 1 says that all nodes know mirror topics. From level 2 on, another cluster's mirror may
-// store its counterpart here, and mirror topics can be those of a standby.
-const Feature = "klamm.mirror.version"
+// Feature tells a mirror what another cluster can do. Apache Kafka lacks it, and from level 1 on a cluster has mirror topics.
+const Feature = releases.MirrorFeature
 
-// StandbyLevel is the level of Feature that KeyStandby, KeyEpoch and truncations need.
+// StandbyLevel is the level of Feature from which a cluster takes part in a standby, and stores counterparts.
 const StandbyLevel int16 = 2
-
-// MaxFeature is the level of new clusters.
-const MaxFeature int16 = 2
 
 // The keys of a mirror topic.
 const (
@@ -44,17 +41,8 @@ const ImportPrefix = "_import-"
 func IsImport(name string) bool { return strings.HasPrefix(name, ImportPrefix) }
 
 // IsKey reports whether a key is one of a mirror topic.
-func IsKey(key string) bool { return LevelOf(key) > 0 }
-
-// LevelOf returns the level of Feature that a topic's key needs, which is 0 unless it is one of a mirror topic.
-func LevelOf(key string) int16 {
-	switch key {
-	case KeyName, KeyPromoting, KeySourceIDs:
-		return 1
-	case KeyStandby, KeyEpoch:
-		return StandbyLevel
-	}
-	return 0
+func IsKey(key string) bool {
+	return key == KeyName || key == KeyPromoting || key == KeySourceIDs || key == KeyStandby || key == KeyEpoch
 }
 
 // ConfigKeys returns the keys of mirror topics.

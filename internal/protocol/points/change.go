@@ -8,8 +8,6 @@ type Change struct {
 	Begin *ID `json:"begin,omitempty"`
 	// Confirm commits a record if this is still the latest point. So the broker learns of all earlier elections.
 	Confirm ID `json:"confirm,omitempty"`
-	// Retains may come with Confirm, and sets State.Retains.
-	Retains *bool `json:"retains,omitempty"`
 	// Sync commits a record for the same purpose, without a point. It belongs to the cuts for a standby.
 	Sync bool `json:"sync,omitempty"`
 	// Emptied says that the store has no point left, up to this one, which must be the latest.

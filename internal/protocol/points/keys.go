@@ -5,21 +5,6 @@ package points
 
 import "github.com/klamm/klamm/internal/protocol/wire"
 
-// Feature is the feature level that allows restore points. Release 0.5 refuses it.
-const Feature = "klamm.backup.version"
-
-// The levels of Feature.
-const (
-	// PartsLevel allows a [State] that does not fit into one record. Release 0.6 would ignore its parts.
-	PartsLevel int16 = 2
-	// GroupsLevel allows a [Job] that restores groups. Brokers of release 0.6 would end it without them.
-	GroupsLevel int16 = 2
-	// PinsLevel allows a [Pin]. Release 0.6 would delete its point after the retention.
-	PinsLevel int16 = 2
-	// MaxFeature is the level of new clusters.
-	MaxFeature = PartsLevel
-)
-
 // Keys of the configuration.
 const (
 	// KeyScope is the broker key that says which topics the points include.

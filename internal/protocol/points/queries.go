@@ -47,7 +47,7 @@ type Choice struct {
 	Point ID `json:"point,omitempty"`
 	// At chooses the newest complete point that was taken at that time or earlier.
 	At time.Time `json:"at,omitzero"`
-	// Name is that of a [Pin]. The client looks it up and sends Point, since release 0.6 would choose the newest point.
+	// Name is that of a [Pin]. The client looks it up and sends Point.
 	Name string `json:"-"`
 }
 
@@ -98,8 +98,6 @@ type Status struct {
 	Taking *Progress `json:"taking,omitempty"`
 	// Cleanup says why expired points cannot be deleted, or is nil.
 	Cleanup *tiering.Failure `json:"cleanup_failure,omitempty"`
-	// ScheduleAtRisk says that the feature level allows nodes of release 0.6, which would delete daily and weekly points.
-	ScheduleAtRisk bool `json:"schedule_at_risk,omitempty"`
 	// Archived are the tiered topics that cannot be restored, because a lifecycle rule has archived their objects.
 	Archived Names `json:"archived,omitzero"`
 
@@ -148,7 +146,7 @@ type RestoreStatus struct {
 
 // Listing has the points of a cluster.
 type Listing struct {
-	// Points are sorted from the oldest on. There are none for a cluster of release 0.5.
+	// Points are sorted from the oldest on. An old store may have none.
 	Points []Summary `json:"points"`
 	// LeftOut are the topics whose records the newest point lacks on purpose, sorted.
 	LeftOut []string `json:"left_out,omitempty"`

@@ -15,8 +15,6 @@ type State struct {
 	Latest ID `json:"latest,omitempty"`
 	// Kept says that the store may have points, which need the tiered objects of their time.
 	Kept bool `json:"kept,omitempty"`
-	// Retains says that a pin or the schedule keeps points beyond the retention, so the level must stay at PinsLevel.
-	Retains bool `json:"retains,omitempty"`
 	// Purged are the topics that were deleted for good, and have yet to be removed from the points.
 	Purged []UUID `json:"purged,omitempty"`
 

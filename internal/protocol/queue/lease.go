@@ -9,10 +9,6 @@ import (
 	"github.com/klamm/klamm/internal/foundation/config"
 )
 
-// LeaseLevel is the level of the feature klamm.queue.version that allows KeyMaxRun, KeyPaused and the wider limits. At this
-// level, brokers also store when failed jobs are due and which workers hold long ones.
-const LeaseLevel int16 = 2
-
 // The keys of a queue's group that Kafka lacks or limits more narrowly.
 const (
 	// KeyMaxRun says how long the brokers extend the lock of a job whose worker lives. With 0, the lock is fixed.
@@ -50,7 +46,7 @@ type Heartbeats struct {
 	SilentMs map[string]int64 `json:"silent_ms"`
 }
 
-// MaxRun returns the KeyMaxRun of a queue whose group has some configs of its own. It applies from LeaseLevel on.
+// MaxRun returns the KeyMaxRun of a queue whose group has some configs of its own.
 func MaxRun(configs map[string]string) time.Duration {
 	value, isSet := configs[KeyMaxRun]
 	if !isSet {

@@ -6,7 +6,8 @@ import (
 	"math"
 )
 
-// The entries of Progress. Each is left out while it has its usual value, so the offsets of Java and of 0.4 have a meaning too.
+// The entries of Progress. Each is left out while it has its usual value, so offsets without them, as from Java,
+// have a meaning too.
 const (
 	seenEntry        = "klamm>seen"
 	innerDelayEntry  = "klamm>inner-delay"

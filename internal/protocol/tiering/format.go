@@ -43,7 +43,7 @@ type Manifest struct {
 	Inherited []Home `json:"inherited,omitempty"`
 	// Sources are the homes that it inherits if it takes over the topic that it was restored from.
 	Sources []Home `json:"sources,omitempty"`
-	// RestoredEnd is the offset after the last record that it has adopted from there. Release 0.5 leaves it out.
+	// RestoredEnd is the offset after the last record that it has adopted from there. Old manifests lack it.
 	RestoredEnd *int64 `json:"restored_end,omitempty"`
 	// SourceEnd is where the source's own manifests ended when the partition was restored from a point, or -1 if it had
 	// none. The operator has chosen to leave the records between RestoredEnd and it.
@@ -55,7 +55,7 @@ type Manifest struct {
 // Origin is a home that a partition has records from.
 type Origin struct {
 	Home Home `json:"home"`
-	// End is the offset after the last of them, or nil if release 0.5 has restored them.
+	// End is the offset after the last of them, or nil in an old manifest.
 	End *int64 `json:"end,omitempty"`
 	// SourceEnd is as in Manifest.
 	SourceEnd *int64 `json:"source_end,omitempty"`

@@ -4,21 +4,13 @@ package tiering
 
 import "strings"
 
-// Feature is the feature level that allows tiered topics. Release 0.4 refuses it.
-const Feature = "klamm.tier.version"
-
-// MaxFeature is the level of new clusters.
-const MaxFeature int16 = 1
-
 // StoreFeature is the name by which a broker says in its registration that it has a store. It is never finalized.
 const StoreFeature = "klamm.tier.store"
 
 // OtherStoreFeature takes the place of StoreFeature while a broker's store is not the one that the other brokers share.
-// Earlier releases ignore it, and so take the broker for one without a store.
 const OtherStoreFeature = "klamm.tier.store.differs"
 
-// StoreLevel is this release's level of StoreFeature. Brokers of release 0.5 have level 1: they write no marks, and
-// delete a topic's objects as soon as its tiering is turned off.
+// StoreLevel is the level of StoreFeature with which brokers register.
 const StoreLevel int16 = 2
 
 // Keys of topics.

@@ -49,7 +49,7 @@ type Retention struct {
 	// Ms and Bytes are the values of retention.ms and retention.bytes.
 	Ms    int64 `json:"ms"`
 	Bytes int64 `json:"bytes"`
-	// Configs has all of these defaults, by the keys of topics. Releases up to 0.6 leave it out.
+	// Configs has all of these defaults, by the keys of topics. Old snapshots lack it.
 	Configs map[string]string `json:"configs,omitempty"`
 }
 

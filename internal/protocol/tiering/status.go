@@ -13,7 +13,7 @@ type Status struct {
 	// Problems has at most one entry for each topic and kind.
 	Problems []Problem `json:"problems,omitempty"`
 
-	// Level is the broker's StoreLevel. Release 0.5 leaves it out.
+	// Level is the broker's StoreLevel. Only the commands of releases.Oldest read it.
 	Level int16 `json:"level,omitempty"`
 	// Marker is the broker's process once it has written a mark. Markers are all whose marks it has found in its store.
 	Marker  string   `json:"marker,omitempty"`

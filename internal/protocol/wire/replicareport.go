@@ -49,7 +49,7 @@ func PortableReports(reports []ReplicaReport) []ReplicaReport {
 }
 
 // NewReplicaReports returns a request that replaces all earlier reports of a broker. It is an AlterPartition request
-// without partitions, which a controller of release 0.3 accepts and ignores.
+// without partitions.
 func NewReplicaReports(broker int32, epoch int64, reports []ReplicaReport) *AlterPartitionRequest {
 	data, _ := binary.Append(nil, binary.BigEndian, reports) // fails only for types without a fixed size
 	return &AlterPartitionRequest{BrokerId: broker, BrokerEpoch: epoch, Tags: OneTag(tagged.ReplicaReports, data)}

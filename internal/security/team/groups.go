@@ -11,9 +11,6 @@ import (
 )
 
 const (
-	// GroupsLevel is the level of the feature from which teams can have groups.
-	GroupsLevel = 2
-
 	groupKeyPrefix = "klamm.team.group."
 	maxGroupName   = 255
 )

@@ -185,8 +185,8 @@ func ownerOf[T any](topic string, find func(name string) (T, bool), ownsLetters 
 	return owner, false
 }
 
-// LetterOwners returns the names of the users who have the ACL for a team's dead letter topics. Without it, as in a team
-// of 0.5, those topics are an operator's: the team could not delete them, so they must not count for its limits.
+// LetterOwners returns the names of the users who have the ACL for a team's dead letter topics. Without it, as in an old
+// team, those topics are an operator's: the team could not delete them, so they must not count for its limits.
 func LetterOwners(image *metadata.Image) map[string]bool {
 	owners := map[string]bool{}
 	for a := range image.ACLs() {

@@ -84,7 +84,7 @@ func (c *Client) Validate(ctx context.Context, config spec.Values) ([]Problem, e
 	return problems, err
 }
 
-// Review is like Validate, and also returns the warnings about a valid configuration. Only Klamm's workers since 0.6
+// Review is like Validate, and also returns the warnings about a valid configuration. Only Klamm's workers
 // have those.
 func (c *Client) Review(ctx context.Context, config spec.Values) (problems []Problem, warnings []string, err error) {
 	var result struct {
@@ -106,7 +106,7 @@ func (c *Client) Review(ctx context.Context, config spec.Values) (problems []Pro
 }
 
 // ChangedKeys returns the keys of a configuration whose values differ from the stored ones, including secrets. Only
-// Klamm's workers since 0.6 can tell.
+// Klamm's workers can tell.
 func (c *Client) ChangedKeys(ctx context.Context, config spec.Values) ([]string, error) {
 	var result struct {
 		Keys []string `json:"changed_keys"`

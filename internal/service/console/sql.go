@@ -102,7 +102,7 @@ func listSources(q *request) (any, error) {
 			add(kind, row["name"])
 		}
 	}
-	if views, err := q.ask("SHOW VIEWS"); err == nil { // an older server has none
+	if views, err := q.ask("SHOW VIEWS"); err == nil { // ksqlDB has none
 		for _, row := range views.rows {
 			add("view", row["name"])
 		}

@@ -99,7 +99,6 @@ type planner struct {
 
 	teamsHidden error // the refusal, if the client may not list the teams
 
-	hasLeases       bool         // see queues.HasLeases; false if the files have no queues
 	pointsRetention string       // see readPointsRetention
 	jobs            *impact.Jobs // see findJobs
 

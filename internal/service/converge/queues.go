@@ -107,30 +107,16 @@ func (p *planner) checkQueues(ctx context.Context) {
 
 // completeQueues decides on the max-run of the queues whose files leave it out. Each has leases, unless somebody has chosen
 // a fixed lock for it with 0.
-func (p *planner) completeQueues(ctx context.Context) (err error) {
-	if len(p.files.Queues) == 0 {
-		return nil
-	}
-	if p.hasLeases, err = queues.HasLeases(ctx, p.Client); err != nil {
-		return err
-	}
-
+func (p *planner) completeQueues(context.Context) error {
 	for _, name := range sortedKeys(p.files.Queues) {
 		want, have := p.want.Groups[name], p.state.Groups[name]
 
 		switch maxRun := have[queue.KeyMaxRun]; {
-		case want[queue.KeyMaxRun] == "0" && maxRun == "" && !p.hasLeases:
-			delete(want, queue.KeyMaxRun) // the lock is fixed anyway, and older brokers do not know the key
 		case has(want, queue.KeyMaxRun):
 		case p.isQueue(name) && maxRun == "0":
 			want[queue.KeyMaxRun] = maxRun
-		case p.isQueue(name) && maxRun != "":
+		case !p.isQueue(name) || maxRun != "":
 			want[queue.KeyMaxRun] = queues.DefaultMaxRun()
-		case p.isQueue(name):
-		case p.hasLeases:
-			want[queue.KeyMaxRun] = queues.DefaultMaxRun()
-		default:
-			p.warn("%s", queues.NoLeases(name))
 		}
 	}
 	return nil

@@ -153,7 +153,7 @@ func (p *planner) validate(ctx context.Context, changes []reconcile.Change) {
 			c.Set = merged(c.Set)
 			delete(c.Set, queues.KeyDeadTopic)
 		}
-		if c.Kind == reconcile.KindGroup && p.hasLeases && has(p.files.Queues, c.Name) && !p.isQueue(c.Name) {
+		if c.Kind == reconcile.KindGroup && has(p.files.Queues, c.Name) && !p.isQueue(c.Name) {
 			others, err := queues.WithoutWideLimits(c.Set)
 			p.check(p.placeOf(c, ""), err)
 			c.Set = others

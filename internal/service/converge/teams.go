@@ -61,7 +61,7 @@ func (p *planner) planTeamRights(context.Context) error {
 		switch {
 		case !slices.Equal(old.Groups, groups):
 			change.Details = append(change.Details, fmt.Sprintf("groups: %v -> %v", old.Groups, groups))
-			p.check(p.files.Place(manifest.Teams, name, ""), p.teams.CheckGroups(groups))
+			p.check(p.files.Place(manifest.Teams, name, ""), teams.CheckGroups(groups))
 			if len(groups) > 0 && !p.teams.Cluster.Groups {
 				p.warn("team %s: %s", name, teams.NoGroups)
 			}

@@ -5,9 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
@@ -23,15 +20,6 @@ func (f *fixture) undecided() *mirrors.Definition {
 func (f *fixture) storeUndecided() {
 	_, err := f.store.Alter(f.ctx, f.undecided())
 	f.check(err)
-}
-
-func (c *cluster) setMirrorLevel(level int16, upgradeType int8) {
-	request := kmsg.NewPtrUpdateFeaturesRequest()
-	request.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
-		{Feature: mirroring.Feature, MaxVersionLevel: level, UpgradeType: upgradeType},
-	}
-	_, err := client.Checked(request.RequestWith(c.f.ctx, c.cl))
-	c.f.check(err)
 }
 
 func TestAMirrorOfKlammIsAStandbyByDefault(t *testing.T) {
@@ -67,7 +55,7 @@ func TestAMirrorOfKafkaStaysPlainAndWarnsOfNothing(t *testing.T) {
 
 func TestAStoredMirrorBecomesAStandbyOnceItCan(t *testing.T) {
 	inBubble(t, 1, func(t *testing.T, f *fixture) {
-		f.old.setMirrorLevel(1, 2)
+		f.old.Levels.Set(mirroring.Feature, 1)
 		f.old.CreateTopic(t, "orders", 1, 1)
 		f.start()
 
@@ -84,7 +72,7 @@ func TestAStoredMirrorBecomesAStandbyOnceItCan(t *testing.T) {
 		f.old.mustWrite("orders", 0, "a")
 		f.caughtUp()
 
-		f.old.setMirrorLevel(mirroring.StandbyLevel, 1)
+		f.old.Levels.Set(mirroring.Feature, mirroring.StandbyLevel)
 		f.awaitCut()
 		f.await("no warning", func(d *mirrors.Description) bool { return d.Standby && !d.Failover.AtRisk })
 	})

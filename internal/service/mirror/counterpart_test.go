@@ -6,11 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/mirrors"
-	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
 // reverseOrders leaves the topic orders with two records, and its copy in the old cluster.
@@ -119,27 +115,6 @@ func TestAHomeThatRunsAdoptsAFailoverAndFollowsWithoutANewCopy(t *testing.T) {
 	})
 }
 
-func TestALowerLevelRemovesTheCounterpart(t *testing.T) {
-	inBubble(t, 1, func(t *testing.T, f *fixture) {
-		f.reverseOrders()
-		old := f.inOld()
-		old.caughtUp()
-
-		request := kmsg.NewPtrUpdateFeaturesRequest()
-		request.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
-			{Feature: mirroring.Feature, MaxVersionLevel: 1, UpgradeType: 2},
-		}
-		_, err := client.Checked(request.RequestWith(f.ctx, f.old.cl))
-		f.check(err)
-
-		old.awaitNoMirror()
-		f.awaitNote("the source cannot fail over")
-		if d := f.caughtUp(); len(d.Problems()) > 0 {
-			t.Errorf("the mirror has %v", d.Problems())
-		}
-	})
-}
-
 func TestTheWayBackNamesATopicThatTheSourceLacks(t *testing.T) {
 	inBubble(t, 1, func(t *testing.T, f *fixture) {
 		f.reverseOrders()
@@ -187,7 +162,9 @@ func TestAnInstanceWithOldRecordsLeavesTheCounterpartAlone(t *testing.T) {
 			c := mirrors.CounterpartOf(m, cluster)
 			if isOld {
 				isOld = false
-				return c.WithoutTopics()
+				before := *m
+				before.Topics = nil
+				return mirrors.CounterpartOf(&before, cluster)
 			}
 			return c
 		})

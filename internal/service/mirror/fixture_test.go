@@ -20,7 +20,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/mirrors"
@@ -396,18 +395,8 @@ func (c *cluster) trim(topic string, offset int64) {
 	c.f.check(errors.Join(err, results.Error()))
 }
 
-// likeKafka takes the feature away, so that the cluster cannot keep offsets.
-func (c *cluster) likeKafka() {
-	request := kmsg.NewPtrUpdateFeaturesRequest()
-	request.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: mirroring.Feature, UpgradeType: 2}}
-	_, err := client.Checked(request.RequestWith(c.f.ctx, c.cl))
-	c.f.check(err)
-
-	c.Until(c.f.t, "the feature is off", func(ctx context.Context) bool {
-		keeps, err := mirrors.KeepsOffsets(ctx, c.cl)
-		return err == nil && !keeps
-	})
-}
+// likeKafka hides the feature, so that the cluster seems unable to keep offsets.
+func (c *cluster) likeKafka() { c.Levels.Set(mirroring.Feature, 0) }
 
 func numbered(prefix string, n int) (values []string) {
 	for i := range n {

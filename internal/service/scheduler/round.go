@@ -169,7 +169,7 @@ func (s *session) setAside(ctx context.Context, sh *shipment, cause error) error
 	if err := s.store.producer.Flush(ctx); err != nil {
 		return err
 	}
-	if s.store.takeRefusal(s.topic.Name, sh.index).Err != nil { // as brokers of release 0.5 do
+	if s.store.takeRefusal(s.topic.Name, sh.index).Err != nil {
 		s.pause(sh, cause)
 		return nil
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/delays"
@@ -523,31 +522,6 @@ func TestADelayTopicCannotBeConfiguredToLoseRecords(t *testing.T) {
 			if config.Key == "retention.ms" && config.MaybeValue() != "-1" {
 				t.Errorf("retention.ms is %s", config.MaybeValue())
 			}
-		}
-	})
-}
-
-func TestADelayTopicAndNodesThatWouldIgnoreItExcludeEachOther(t *testing.T) {
-	inBubble(t, 1, func(t *testing.T, f *fixture) {
-		const upgrade, downgrade = 1, 2
-		setLevel := func(level int16, kind int8) error {
-			q := kmsg.NewPtrUpdateFeaturesRequest()
-			q.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "klamm.queue.version",
-				MaxVersionLevel: level, UpgradeType: kind}}
-			_, err := client.Checked(q.RequestWith(t.Context(), f.cl))
-			return err
-		}
-
-		f.check(setLevel(0, downgrade))
-		result, _ := f.cl.Admin.CreateTopic(t.Context(), -1, 1, map[string]*string{delay.KeyTarget: new(target)}, later)
-		if !strings.Contains(result.ErrMessage, "klamm cluster upgrade") {
-			t.Errorf("at level 0: %+v", result)
-		}
-
-		f.check(setLevel(1, upgrade))
-		f.createLater()
-		if err := setLevel(0, downgrade); !errors.Is(err, kerr.InvalidUpdateVersion) {
-			t.Errorf("lowering the level: %v", err)
 		}
 	})
 }

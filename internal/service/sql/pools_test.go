@@ -10,8 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/client/features"
-	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/sql/engine"
 )
 
@@ -234,32 +232,4 @@ func TestPoolsSpreadOverAServerThatJoins(t *testing.T) {
 	second.run("INSERT INTO sales VALUES (2, 5);")
 	second.wantFresh("a", "[2]")
 	second.wantFresh("total", "[6]")
-}
-
-func TestPoolsWaitWhileTheClusterCanBeRolledBack(t *testing.T) {
-	c := newCluster(t)
-	s := c.start()
-	setLevel := func(from, to int16) {
-		c.check(nil, features.Apply(t.Context(), c.cl, []features.Change{{Feature: points.Feature, From: from, To: to}}))
-	}
-
-	s.run(accounts)
-	setLevel(points.PartsLevel, points.PartsLevel-1)
-	s.run(shares, "klamm cluster upgrade")
-	s.want(s.do("/ksql", script("CREATE MATERIALIZED VIEW v WITH (POOL='p') AS TABLE sales;")), "400 ", "klamm cluster upgrade")
-
-	s.run("ALTER MATERIALIZED VIEW owned REBUILD;")
-	s.wantFresh("owned", `["ann",10] ["bo",20] [null,30]`)
-	for name, v := range s.views() {
-		if v.Pool != "" {
-			t.Errorf("%s is in pool %s", name, v.Pool)
-		}
-	}
-
-	setLevel(points.PartsLevel-1, points.PartsLevel)
-	s.run("ALTER MATERIALIZED VIEW parts REBUILD; ALTER MATERIALIZED VIEW total REBUILD; INSERT INTO sales VALUES (2, 5);")
-	s.wantFresh("total", "[6]")
-	if views := s.views(); views["total"].Pool != "parts" || views["audit"].Pool != "" {
-		t.Errorf("the views are %v", views)
-	}
 }

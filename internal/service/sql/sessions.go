@@ -3,7 +3,6 @@ package sql
 import (
 	"context"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/acls"
-	"github.com/klamm/klamm/internal/client/teams"
 	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/process/audit"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -90,12 +88,8 @@ func identify(ctx context.Context, cl *client.Client, name string) (auth.Identit
 		return who, engine.ErrUnknownUser
 	}
 
-	// Brokers of release 0.5 have teams. They refuse a user who is none, and Apache Kafka refuses everybody.
-	who.Principal = "User:" + name
-	if status, err := teams.Ask(ctx, cl); err == nil && slices.Contains(status.Names(), name) {
-		who.Teams = []string{name}
-	}
-	return who, ctx.Err()
+	who.Principal = "User:" + name // Apache Kafka does not say
+	return who, nil
 }
 
 // ClusterID asks the brokers for the id of the cluster.

@@ -18,7 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
-// Version is the latest version of records. A record has the lowest one with which a server reads it correctly.
+// Version is the version of new records. A server cannot read a later one.
 const Version = 3
 
 // Catalog is the state after some records. It does not change once it is shared.
@@ -150,43 +150,13 @@ func PutType(name string, t types.Type, owner string) statelog.Record {
 }
 
 func put(kind Kind, name string, entry any, owner string) statelog.Record {
-	value, err := json.Marshal(envelope[any]{Version: versionOf(entry), Entry: entry, Owner: owner})
+	value, err := json.Marshal(envelope[any]{Version: Version, Entry: entry, Owner: owner})
 	if err != nil {
 		panic(fmt.Sprintf("catalog: encode %s %s: %v", kind, name, err))
 	}
 	r := Delete(kind, name)
 	r.Value = value
 	return r
-}
-
-// versionOf returns the version of the record for an entry. Version 1 would take a materialized view for a table,
-// drop microseconds and time zones, and ignore a query's owner. Version 2 would run a view beside its pool.
-func versionOf(entry any) int {
-	version := 1
-	switch entry := entry.(type) {
-	case *View:
-		version = 2
-	case *plan.Source:
-		if entry.Materialized || entry.HasChangeEvents() || entry.HasExtendedTypes() {
-			version = 2
-		}
-	case types.Type:
-		if entry.IsExtended() {
-			version = 2
-		}
-	case *Query:
-		if entry.Plan.HasExtendedTypes() || entry.Owner != "" {
-			version = 2
-		}
-		if entry.Pool != nil {
-			version = 3
-		}
-		for _, source := range append(entry.Plan.Sources(), entry.Plan.Sink) {
-			version = max(version, versionOf(source))
-		}
-	}
-
-	return version
 }
 
 // Delete returns the record that removes an entry.

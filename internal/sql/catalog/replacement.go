@@ -15,7 +15,7 @@ import (
 )
 
 // Replacement is the next definition of a materialized view. It builds beside the view, and then takes its place. It is a part
-// of the view's query, so it ends with that, and a server of release 0.6 ignores it.
+// of the view's query, so it ends with that.
 type Replacement struct {
 	View *View `json:"view"`
 	// Query has an id and an application of its own, and its plan is Withheld.

@@ -13,8 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
-// choosePool sets the pool of a materialized view that is about to be built. The view keeps a group of its own while an older
-// release may still have to run it.
+// choosePool sets the pool of a materialized view that is about to be built.
 func (x *execution) choosePool(q *catalog.Query) (err error) {
 	defer func() {
 		if note := differentCutsNote(x.catalog, q.Plan, q); err == nil && note != "" {
@@ -22,26 +21,17 @@ func (x *execution) choosePool(q *catalog.Query) (err error) {
 		}
 	}()
 
-	support, err := x.poolSupport()
-	if err != nil {
-		return err
-	}
-
 	team, name := x.teamPrefixOf(q), q.Plan.View.Pool
 	mates := slices.DeleteFunc(x.catalog.PooledViews(), func(other *catalog.Query) bool { return x.teamPrefixOf(other) != team })
 
-	switch isRebuilt := q.Pool != nil; {
-	case support.obstacle != nil && name != "" && !isRebuilt:
-		return fmt.Errorf("the option POOL is not available yet, because %w", support.obstacle)
-	case support.obstacle != nil:
-		q.Pool = nil
-		x.warnOfMissingPool(q, support.obstacle)
-	case isRebuilt:
+	switch {
+	case q.Pool != nil: // the view is built again
 	case name != "":
 		q.Pool, err = x.namedPool(q, name, mates)
 	default:
 		q.Pool, err = x.relatedPool(q, mates)
-		if err == nil && q.Pool == nil && support.isAutomatic {
+		isInMemory := x.viewWatcher().Connect == nil
+		if err == nil && q.Pool == nil && !isInMemory {
 			q.Pool = x.newPool(q, freePoolName(q, mates))
 		}
 	}
@@ -128,18 +118,6 @@ func freePoolName(first *catalog.Query, mates []*catalog.Query) string {
 		name += fmt.Sprint("_", first.Revision)
 	}
 	return name
-}
-
-// warnOfMissingPool says why a view does not step with the others that read its inputs.
-func (x *execution) warnOfMissingPool(q *catalog.Query, obstacle error) {
-	origins := x.catalog.Origins(q)
-	for _, other := range x.catalog.Queries {
-		isRelated := func(topic string) bool { return origins[topic] }
-		if other.Plan.View != nil && other.ID != q.ID && slices.ContainsFunc(other.Plan.Topics(), isRelated) {
-			x.warn(fmt.Sprintf("the view has cuts of its own instead of a pool's, because %v", obstacle))
-			return
-		}
-	}
 }
 
 // differentCutsNote returns a notice if a plan reads views of two pools that have a common input, or "". own is the plan's query

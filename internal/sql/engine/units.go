@@ -51,7 +51,7 @@ func (x *execution) planResult(s *syntax.CreateSource) (*plan.Plan, plan.TopicSp
 }
 
 // registerResult registers the schema of a query's keys or values, in the units that their subject has. If those are not
-// the columns' own, the source stores the schema's id, so that servers of every release write with it.
+// the columns' own, the source stores the schema's id, so that all servers write with it.
 func (x *execution) registerResult(s *plan.Source, o format.Options) error {
 	units, err := o.SubjectUnits(x.ctx)
 	if err != nil {
@@ -64,7 +64,6 @@ func (x *execution) registerResult(s *plan.Source, o format.Options) error {
 			o.Subject(), columnList(units.Rescaled)))
 	}
 	if units == nil || !units.Differ {
-		x.warnAboutProtobufKeys(o)
 		return format.Prepare(x.ctx, o)
 	}
 	if len(units.Truncated) > 0 {
@@ -77,20 +76,6 @@ func (x *execution) registerResult(s *plan.Source, o format.Options) error {
 		s.Value, err = o.RegisterWith(x.ctx, units)
 	}
 	return err
-}
-
-// warnAboutProtobufKeys warns of microseconds in the keys of a subject that exists. Protobuf has one type for times of any
-// precision, so the subject cannot say whether the earlier keys had only milliseconds.
-func (x *execution) warnAboutProtobufKeys(o format.Options) {
-	hasMicros := slices.ContainsFunc(o.Columns, func(c types.Field) bool { return c.Type.HasMicros() })
-	if !o.IsKey || !hasMicros || !o.Format.IsProtobuf() || o.Registry == nil {
-		return
-	}
-
-	if _, err := o.Registry.Latest(x.ctx, o.Subject()); err == nil {
-		x.warn(fmt.Sprintf("the keys of subject %s get microseconds; if its earlier keys have milliseconds, as release 0.5 "+
-			"wrote them, declare the source's column as timestamptz(3), timestamp(3) or time(3)", o.Subject()))
-	}
 }
 
 func (x *execution) warnAboutMillis(o format.Options, units *format.SubjectUnits, consequence string) {

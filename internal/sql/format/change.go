@@ -22,7 +22,7 @@ type Change struct {
 
 // LogPosition says when a change has happened. Views store it. It has four numbers of eight bytes that sort as bytes:
 // the file and the offset in the database's log, the database's time, and the connector's time. Four bytes
-// with the event's frontier.Origin follow, except in a position that release 0.6 has stored.
+// with the event's frontier.Origin follow, except in the positions of an old view.
 type LogPosition string
 
 func newLogPosition(file, offset, changedAt, capturedAt int64, origin frontier.Origin) LogPosition {

@@ -1,6 +1,6 @@
 package function
 
-// Versions has the version of each operation whose results or errors have changed since release 0.6. All others have version 1.
+// Versions has the version of each operation whose results or errors have changed since views exist. All others have version 1.
 //
 // An operation is a function by its name in upper case, an operator such as "+" or "LIKE", or a cast such as "CAST AS DATE".
 // A materialized view takes a row back by computing it again, so it stops if an operation that it uses has another version

@@ -33,9 +33,6 @@ const (
 	skipPart
 )
 
-// derivedMark is the mark of a state whose derived parts are up to date. Release 0.6 ignores those parts, and drops the mark.
-const derivedMark = "derived 1"
-
 // Env is what the operators get from their caller.
 type Env struct {
 	// Its Compiler must be strict, and its Read is not used.
@@ -73,7 +70,8 @@ type Circuit struct {
 	// sawFarTime says that an expression of the current row has given one.
 	sawFarTime bool
 
-	// adoptions derive the parts of the state that release 0.6 does not keep. hasStepped says that this is done.
+	// adoptions derive the parts of the state that an old view lacks; see adoptState. hasStepped says that this
+	// is done.
 	adoptions   []func()
 	hasStepped  bool
 	usesDoubles bool
@@ -166,7 +164,7 @@ func (c *Circuit) Step() {
 		step()
 	}
 	c.failures.step()
-	c.head.FarTimes = max(c.head.FarTimes, 0) // release 0.6 has not counted the rows that it added
+	c.head.FarTimes = max(c.head.FarTimes, 0) // an old state has rows that were not counted
 
 	if c.isFirstStep() || c.clock.consumers != nil {
 		c.head.Time = now
@@ -192,21 +190,6 @@ func (c *Circuit) Cut() materialize.Faults {
 	}
 
 	return faults
-}
-
-// adoptState brings a stored state in line with this release and this plan. It is a part of the first step, so that a crash
-// undoes it together with the mark.
-func (c *Circuit) adoptState() {
-	c.checkOrderOfNaN()
-
-	if c.env.State.Mark() != derivedMark {
-		for _, adopt := range c.adoptions {
-			adopt()
-		}
-		c.env.State.SetMark(derivedMark)
-	}
-
-	c.failures.applySkip()
 }
 
 func clockRow(ms int64) types.Row {
@@ -348,4 +331,19 @@ func (d *decoder) decode(data []byte) types.Row {
 	must(err)
 
 	return row
+}
+
+// adoptState brings a stored state in line with this release and this plan. It is a part of the first step, so that a crash
+// undoes it together with the mark.
+func (c *Circuit) adoptState() {
+	c.checkOrderOfNaN()
+
+	if c.env.State.Mark() != derivedMark {
+		for _, adopt := range c.adoptions {
+			adopt()
+		}
+		c.env.State.SetMark(derivedMark)
+	}
+
+	c.failures.applySkip()
 }

@@ -59,23 +59,6 @@ func (f *failures) add(failure, row types.Row, weight int64) {
 	f.input.add(types.AppendRow(nil, failure), id[:idBytes], nil, weight)
 }
 
-// adopt gives each error one cause without a position. Release 0.6 does not keep the causes up to date.
-func (f *failures) adopt() {
-	// Skipped rows fail again, and are counted if another statement skips them.
-	f.causes.each(nil, nil, func(_, value []byte) bool {
-		f.circuit.head.Skipped -= decodeCause(value).skipped
-		return true
-	})
-
-	f.causes.clear()
-	f.circuit.head.Ignored = 0
-
-	f.errors.scan(nil, func(e *entry) bool {
-		f.causes.set(e.row, nil, cause{weight: e.weight}.encode())
-		return true
-	})
-}
-
 // applySkip skips the errors that the state has, unless it has done so for this statement before. It spares those that are known
 // to have come after the statement, because nobody has seen them.
 func (f *failures) applySkip() {
@@ -138,17 +121,9 @@ func (f *failures) change(c change) {
 	missing := f.takeBack(&own, -c.weight)
 	f.causes.set(key, stored, own.encode())
 
-	if missing == 0 {
-		return
+	if missing != 0 {
+		f.takeBackAdopted(c.key(), missing)
 	}
-
-	// The rest is from release 0.6. Its cause has no checksum, and so comes first.
-	f.causes.each(c.key(), c.key(), func(key, value []byte) bool {
-		adopted := decodeCause(value)
-		missing = f.takeBack(&adopted, missing)
-		f.causes.write(key, value, adopted.encode())
-		return missing > 0
-	})
 }
 
 // takeBack removes some copies from a cause, the skipped ones last. It returns how many it lacks.

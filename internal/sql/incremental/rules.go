@@ -21,7 +21,7 @@ const baseRules = "functions 1"
 // Rules returns a text that changes if this process would compute other results for a plan than another one has.
 func Rules(p *plan.Plan) string { return RulesWith(p, function.CurrentVersions()) }
 
-// RulesWith is Rules for a process with some versions. It leaves out version 1, so that the text is that of release 0.6 until
+// RulesWith is Rules for a process with some versions. It leaves out version 1, so that the text stays the same until
 // an operation of the plan changes.
 func RulesWith(p *plan.Plan, versions function.Versions) string {
 	rules := baseRules

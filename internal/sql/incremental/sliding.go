@@ -11,7 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
-// The parts of an Over's state that follow from its rows. Release 0.6 does not know them.
+// The parts of an Over's state that follow from its rows.
 const (
 	orderedPart = 2
 	sizesPart   = 3
@@ -96,27 +96,7 @@ func (c *Circuit) newSliding(s *plan.Step, op *plan.Over, whole *partitions) *sl
 	return o
 }
 
-// adopt derives the order and the sizes from the rows.
-func (o *sliding) adopt() {
-	o.ordered.clear()
-	o.sizes.clear()
-
-	o.rows.scan(nil, func(e *entry) bool {
-		data := e.key[len(o.rows.prefix):]
-		keyEnd := len(data) - len(e.row)
-		o.sort(change{data: data, keyEnd: keyEnd, orderEnd: keyEnd, weight: e.weight})
-		return true
-	})
-
-	begin := func(change) { o.size = partitionSize{mayFail: min(o.head.Errors, 1)} }
-	add := func(c change) {
-		o.ordered.add(c)
-		o.size.rows = sum(o.size.rows, c.weight)
-	}
-	o.input.drainGroups(begin, add, func(key []byte) { o.sizes.set(key, nil, o.size.encode()) })
-}
-
-// step applies the changes of an input that has them by partition only. That is how release 0.6 keeps those that wait for a cut.
+// step applies the changes of an input that has them by partition only. Old states have such waiting changes.
 func (o *sliding) step(unordered *changes) {
 	unordered.drain(o.sort)
 	o.input.drainGroups(o.begin, o.add, o.end)

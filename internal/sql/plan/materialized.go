@@ -26,13 +26,13 @@ type ViewLayout struct {
 	Pool string `json:"pool,omitempty"`
 	// Withheld says that another view still writes the topic, so this one computes its cuts without publishing them.
 	Withheld bool `json:"withheld,omitempty"`
-	// Began has the starts of the inputs' logs when the state was begun. A view of release 0.6 has none.
+	// Began has the starts of the inputs' logs when the state was begun. An old view has none.
 	Began Offsets `json:"began,omitempty"`
 	// Skip is nil unless a statement has skipped errors.
 	Skip *Skip `json:"skip,omitempty"`
 }
 
-// ViewWithSchemas is the ViewLayout.Version of a view whose records name schemas. Release 0.6 has no registry to write them with.
+// ViewWithSchemas is the ViewLayout.Version of a view whose records name schemas.
 const ViewWithSchemas = 2
 
 // Clock has no input, and is only for a materialized view. It has one row, with the time of the cut.
@@ -83,7 +83,7 @@ const copyColumn = "ROWCOPY"
 // Materialize gives a plan with a ViewLayout its Sink. The columns rename the first ones of the result.
 func (p *Plan) Materialize(name, topic string, columns []syntax.Name) {
 	spec := format.Spec{Format: format.JSON, Lossless: true}
-	p.Mode, p.Version = Persistent, 4
+	p.Mode, p.Version = Persistent, Version
 	p.Window = nil
 	p.Settings = p.Settings.With(settings.Settings{settings.Threads: "1", settings.Guarantee: "exactly_once_v2"})
 	p.Sink = &Source{Name: name, Kind: syntax.Table, Topic: topic, Key: spec, Value: spec, Derived: true, Materialized: true}

@@ -5,15 +5,13 @@ package plan
 import (
 	"encoding/json"
 
-	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
-// Version is the latest version of plans. A plan has the lowest one that knows its steps, so that an older server runs it if it
-// can.
+// Version is the version of new plans. A server refuses to run a later one.
 const Version = 4
 
 // Mode is how a query runs.
@@ -81,51 +79,6 @@ type Partitioning struct {
 	Partitioner Partitioner `json:"partitioner,omitempty"`
 	// Window is the window that each key has, or nil.
 	Window *KeyWindow `json:"window,omitempty"`
-}
-
-// setVersion marks a plan that an earlier version would run with another meaning.
-func (p *Plan) setVersion() {
-	p.Version = 1
-	p.Root.Walk(func(s *Step) {
-		if needsVersion2(s.Op) || s.Keys.Partitioner != "" {
-			p.Version = max(p.Version, 2)
-		}
-
-		if Is[*Top](s) || Is[*Union](s) {
-			p.Version = 3
-		}
-		for _, e := range s.Exprs() {
-			e.Walk(func(e *check.Expr) {
-				if e.Standard {
-					p.Version = 3
-				}
-			})
-		}
-	})
-
-	if p.Settings.IsStandard() {
-		p.Version = 3
-	}
-	if _, grace := p.JoinedTables(); grace > 0 || p.HasExtendedTypes() ||
-		p.isExact() || p.KeepsVersions() && p.usesVersions() {
-		p.Version = 4
-	}
-}
-
-func needsVersion2(op Operator) bool {
-	switch op := op.(type) {
-	case *Read:
-		return op.Source.Window != nil && op.Source.Window.Zone != ""
-	case *Filter:
-		return op.Replaced != nil
-	case *Rekey:
-		return op.Ordered
-	case *KeyJoin:
-		return op.AsOf
-	case *Aggregate:
-		return op.Replaced != nil || op.Window != nil && (op.Window.Offset != 0 || op.Window.Zone != "")
-	}
-	return false
 }
 
 // Sources returns what the query reads, in the order of FROM.

@@ -124,7 +124,7 @@ func (p *Planner) plan(s *syntax.Select, mode Mode) (*Plan, error) {
 	}
 	plan.Root = r.Step
 	plan.ordersJSON = p.ordersJSON || sortsJSON(plan.Root)
-	plan.setVersion()
+	plan.Version = Version
 	if mode != Pull {
 		p.markUsed(plan.Root, nil)
 		p.stopAtLateRows(plan)
@@ -255,7 +255,7 @@ func (p *Planner) WarnAboutTimes(plan *Plan) {
 	plan.Root.Walk(func(s *Step) {
 		if read, ok := s.Op.(*Read); ok && read.Source.Value.FineTimes && read.usesTimestamps() {
 			unit := "millisecond"
-			if read.Source.HasExtendedTypes() {
+			if read.Source.hasExtendedTypes() {
 				unit = "microsecond"
 			}
 

@@ -8,12 +8,6 @@ import (
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
-// isPrecise reports whether a column has microseconds or UUIDs. A persistent query without such a source is Coarse: it
-// has the types that it had in 0.5, so its topic keeps its encoding, and the same statement can replace it.
-func (s *Source) isPrecise() bool {
-	return slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Type.IsPrecise() })
-}
-
 // WithoutMicros returns a copy of the source that reads its times in milliseconds.
 func (s *Source) WithoutMicros() *Source {
 	out := *s
@@ -46,35 +40,9 @@ func (p *Plan) FractionalColumns() (names []string) {
 	return names
 }
 
-// HasExtendedTypes reports whether a server before 0.6 would misread a column.
-func (s *Source) HasExtendedTypes() bool {
+// hasExtendedTypes reports whether a column has a type that ksqlDB lacks.
+func (s *Source) hasExtendedTypes() bool {
 	return slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Type.IsExtended() })
-}
-
-// KeepTypes gives the columns of a replacement the types that the same declaration had in 0.5, if they have those.
-func (s *Source) KeepTypes(old *Source) {
-	for i, c := range s.Columns[:min(len(s.Columns), len(old.Columns))] {
-		before := c.Type.Coarse().Rewrite(func(t types.Type) types.Type {
-			t.Local = false
-			return t
-		})
-
-		if before.Equal(old.Columns[i].Type) {
-			s.Columns[i].Type = before
-		}
-	}
-}
-
-// HasExtendedTypes reports whether the query has a type or a time zone that a server before 0.6 would ignore.
-func (p *Plan) HasExtendedTypes() (has bool) {
-	p.Root.Walk(func(s *Step) {
-		for _, e := range s.Exprs() {
-			e.Walk(func(e *check.Expr) { has = has || e.Zone != "" || e.Type.IsPrecise() })
-		}
-	})
-
-	return has || slices.ContainsFunc(p.Sources(), (*Source).HasExtendedTypes) ||
-		slices.ContainsFunc(p.Columns, func(c Output) bool { return c.Type.IsExtended() })
 }
 
 // withMicros returns the first rows of a recursion with the microseconds that arithmetic gives to later ones.

@@ -49,7 +49,7 @@ func (p *Plan) Replace(old *Plan) (warning string, err error) {
 	}
 	if last != nil {
 		last.inheritConditions(oldLast)
-		p.setVersion()
+		p.Version = Version
 	}
 
 	switch {
@@ -80,7 +80,7 @@ func (p *Plan) inheritJoins(old *Plan) (err error) {
 			}
 		}
 	})
-	p.setVersion()
+	p.Version = Version
 	return err
 }
 

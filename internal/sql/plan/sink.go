@@ -153,7 +153,7 @@ func (p *Planner) InsertInto(s *syntax.Insert, target *Source) (*Plan, error) {
 			Describe(got), target.Noun(), Describe(want))
 	}
 	plan.Sink = target
-	plan.setVersion()
+	plan.Version = Version
 	return plan, cmp.Or(plan.CheckOrders(), plan.checkLoop())
 }
 

@@ -144,7 +144,7 @@ type KeyJoin struct {
 	ForeignKey []*check.Expr
 	// Within is nil unless both inputs are streams.
 	Within *syntax.Within
-	// AsOf makes a stream meet the rows that a table had at each row's time. Only plans of 0.4, and some of 0.5, lack it.
+	// AsOf makes a stream meet the rows that a table had at each row's time. Only old plans lack it.
 	AsOf bool
 	// Grace is how long such a row waits for the table's updates.
 	Grace time.Duration

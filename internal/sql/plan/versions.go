@@ -65,15 +65,7 @@ func (p *Plan) keepVersions() {
 	all[settings.KeepVersions] = "true"
 
 	p.Settings = all
-	if p.usesVersions() {
-		p.Version = max(p.Version, 4)
-	}
-}
-
-// usesVersions reports whether KeepsVersions changes how the query runs.
-func (p *Plan) usesVersions() bool {
-	tables, _ := p.JoinedTables()
-	return p.hasVersionedSteps() || slices.ContainsFunc(tables, func(s *Source) bool { return !s.Derived })
+	p.Version = Version
 }
 
 // SortsTable reports whether a join sorts the updates of its table by time.

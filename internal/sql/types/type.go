@@ -169,7 +169,7 @@ func (t Type) Rewrite(replace func(Type) Type) Type {
 	return t
 }
 
-// IsPrecise reports whether the type has microseconds or a UUID in it. Servers before 0.6 know neither.
+// IsPrecise reports whether the type has microseconds or a UUID in it.
 func (t Type) IsPrecise() bool { return t.HasMicros() || t.Has(KindUUID) }
 
 // Coarse returns the type with milliseconds in place of microseconds, and text in place of UUIDs.
@@ -183,7 +183,7 @@ func (t Type) Coarse() Type {
 	})
 }
 
-// IsExtended reports whether a server before 0.6 would misread a column of this type.
+// IsExtended reports whether the type has a part that ksqlDB's types lack.
 func (t Type) IsExtended() bool {
 	return t.IsPrecise() || t.Has(KindInterval) || t.Has(KindJSON) || t.Contains(Type.IsUnconstrained)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // countingFS counts the bytes that are read and written by the extension of the file, and the syncs.
@@ -351,8 +352,19 @@ func TestALostJournalCostsOneSegment(t *testing.T) {
 
 func TestSegmentsOfAnOlderReleaseGetSummariesWithoutBeingRead(t *testing.T) {
 	a := agedHistory(t)
-	a.d.PrepareForRollback(true)
-	a.must(a.d.stop())
+
+	// Such a release has all producers and aborted transactions in the journal.
+	whole := a.l.journal.capture()
+	whole.u = a.l.journal.unit()
+	whole.u.Idle, whole.u.StoredTo, whole.u.Longest = nil, 0, 0
+	var err error
+	whole.u.Producers, err = a.l.producers.all()
+	a.must(err)
+	whole.u.Aborted, err = a.l.txns.abortedOverlapping(0, maxEndOffset, iosched.Foreground)
+	a.must(err)
+
+	a.must(a.d.journal.Write([]journal.Checkpoint{whole}))
+	_ = a.d.Close()
 	a.must(dropAmendments(a.mem))
 
 	a.restart(layout.SummaryExtension, producer.IdleExtension)
@@ -638,7 +650,6 @@ func (a *agedLog) restartAtRandom(r *rand.Rand) {
 	a.must(a.l.Sync())
 	switch r.IntN(4) {
 	case 0:
-		a.d.PrepareForRollback(r.IntN(2) == 0)
 		a.must(a.d.stop())
 	case 1:
 		_ = a.d.Close()

@@ -75,8 +75,6 @@ type Dir struct {
 	watermarkMoved atomic.Bool
 	// noAlloc is set for good if the file system cannot reserve space.
 	noAlloc atomic.Bool
-	// forOlderRelease is the last value given to PrepareForRollback.
-	forOlderRelease atomic.Bool
 	// unread are the logs with parts that recovery has not read. After OpenDir it belongs to readUnread.
 	unread []*Log
 
@@ -90,10 +88,6 @@ type Dir struct {
 
 // clock returns a time in ns that changes of the system's clock do not affect.
 func (d *Dir) clock(t time.Time) int64 { return int64(t.Sub(d.began)) }
-
-// PrepareForRollback says whether release 0.6 may open the directory next. It can always do so, but has to read each log whose
-// state is partly in cache files. To spare it that, a clean stop then writes the whole state into the journal.
-func (d *Dir) PrepareForRollback(possible bool) { d.forOlderRelease.Store(possible) }
 
 // Meta returns the content of meta.properties.
 func (d *Dir) Meta() Meta { return d.meta }

@@ -108,12 +108,8 @@ func (d *Dir) stop() error {
 // behind returns the sealed logs that need a checkpoint before the directory stops.
 func (d *Dir) behind(logs []*Log) (stale []*Log) {
 	for _, l := range logs {
-		l.mu.Lock()
-		forOlder := l.journal.amended && d.forOlderRelease.Load()
-		l.mu.Unlock()
-
 		l.store.st.Lock()
-		if l.failure() == nil && (l.store.stale || forOlder) && (l.store.made || l.store.end > 0) {
+		if l.failure() == nil && l.store.stale && (l.store.made || l.store.end > 0) {
 			stale = append(stale, l)
 		}
 		l.store.st.Unlock()

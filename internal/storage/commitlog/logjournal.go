@@ -9,7 +9,6 @@ import (
 
 	"github.com/klamm/klamm/internal/storage/commitlog/journal"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
-	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
 // logJournal describes a log to its directory's journals, and knows how far they are behind. recentjournal.go and watermarks.go
@@ -28,8 +27,6 @@ type logJournal struct {
 	mu *sync.Mutex // the log's; guards the next fields
 	// base comes from the last capture, which may not be written yet. It is nil if the next checkpoint cannot amend it.
 	base *unitBase
-	// amended says that an older release would have to read segments to complete the last unit.
-	amended bool
 	// sinceUnit is the bytes that were appended since the last capture, and sinceRecent since the last note in klamm.recent.
 	sinceUnit, sinceRecent int64
 
@@ -48,7 +45,6 @@ func (lj *logJournal) adopt(u *journal.Unit) {
 		return
 	}
 
-	lj.amended = u.BasePoint != u.Point || u.Incomplete()
 	lj.base = &unitBase{point: u.BasePoint, segs: lj.store.segs, credit: u.Elements()}
 	lj.journaled.Store(lj.base)
 }
@@ -66,11 +62,10 @@ func (lj *logJournal) noteAppend(n int64, o *Options) (checkpointDue, recentDue 
 // capture returns a unit for the log as it is now, which will go into the journal.
 func (lj *logJournal) capture() captured {
 	lj.mu.Lock()
-	forOlder := lj.writer.sealed && lj.d.forOlderRelease.Load()
 
 	lj.store.st.Lock()
 	lj.pending, lj.store.stale = false, false
-	amends := !forOlder && lj.amendable()
+	amends := lj.amendable()
 	lj.store.st.Unlock()
 
 	var u *journal.Unit
@@ -83,30 +78,11 @@ func (lj *logJournal) capture() captured {
 		lj.base = &unitBase{point: u.Point, segs: lj.store.segs, credit: u.Elements()}
 		lj.producers.edited = false
 	}
-	lj.amended = amends || u.Incomplete() && !forOlder
 	lj.sinceUnit = 0
 	c := captured{log: lj, u: u, base: lj.base}
 	lj.mu.Unlock()
 
-	if forOlder && u.Incomplete() {
-		u.Complete = lj.completeUnit()
-	}
 	return c
-}
-
-// completeUnit returns a unit with only the producers and aborted transactions of a sealed log, but with all of them. It is
-// nil if they cannot be read, and then an older release reads the log instead.
-func (lj *logJournal) completeUnit() *journal.Unit {
-	prod, err := lj.producers.all()
-	if err != nil {
-		return nil
-	}
-
-	aborted, err := lj.txns.abortedOverlapping(0, maxEndOffset, iosched.Foreground)
-	if err != nil {
-		return nil
-	}
-	return &journal.Unit{Producers: prod, Aborted: aborted}
 }
 
 // unit returns a unit for the log as it is now. mu is held.

@@ -30,11 +30,9 @@ type Meta struct {
 }
 
 const (
-	// metaFormat is the format of everything in the directory. Klamm 0.2 has 1, and takes
-	// a gap between offsets for the end of a log.
+	// metaFormat is the format of everything in the directory. Dir.upgrade converts format 1.
 	metaFormat = 2
-	// walFormat replaces metaFormat while there is a walbinding.Record. Releases up to 0.6 would ignore that, and refuse this
-	// format.
+	// walFormat replaces metaFormat while there is a walbinding.Record.
 	walFormat = 3
 )
 

@@ -75,7 +75,7 @@ func (r *recovery) run(u, recent *journal.Unit) error {
 	if have.marked && !r.dir.d.hooks.noMark {
 		start = have.mark.Start
 	}
-	if u.Void { // Klamm 0.2 was emptying the log
+	if u.Void {
 		have.segments, have.replaced = nil, append(have.replaced, have.segments...)
 	}
 	for len(have.segments) > 1 && have.segments[1].Base <= start {

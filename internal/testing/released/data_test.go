@@ -46,9 +46,22 @@ func unpack(t *testing.T, archive string) *program {
 	return p
 }
 
+// staysOff has the settings by which the controller keeps off what a release did not have.
+var staysOff = map[string]string{
+	"0.2": noBalancer + noPoints,
+	"0.3": noBalancer + noPoints,
+	"0.4": noBalancer + noPoints,
+	"0.5": noPoints,
+}
+
+const (
+	noBalancer = `config of "": klamm.balancer.enable=false` + "\n"
+	noPoints   = `config of "": klamm.backup.scope=none` + "\n"
+)
+
 func (p *program) openData() {
 	t := p.t
-	want := p.read(contentsFile)
+	want := p.read(contentsFile) + staysOff[p.release]
 	for _, when := range []string{"at the first start", "after this version was killed"} {
 		stop := p.start()
 		got := p.contents()

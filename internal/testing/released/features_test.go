@@ -1,18 +1,37 @@
 package released
 
 import (
+	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	supported "github.com/klamm/klamm/internal/protocol/releases"
 )
 
-// TestTheFeatureLevelsOfEachReleaseStay expects a node to raise no level by itself, and its balancer to stay paused.
-func TestTheFeatureLevelsOfEachReleaseStay(t *testing.T) {
+// TestTheOldFeatureLevelsAreRaisedAndStartNothing expects a node to raise only the levels of the oldest supported release. Its
+// balancer stays paused, and a cluster that took no restore points takes none.
+func TestTheOldFeatureLevelsAreRaisedAndStartNothing(t *testing.T) {
 	t.Parallel()
-	recording{name: "features", since: "0.5", write: (*program).writeFeatures}.each(t, func(p *program) {
+	recording{name: "features", since: "0.5", until: "0.7", write: (*program).writeFeatures}.each(t, func(p *program) {
 		p.start()
-		p.expect("levels", p.featureLevels(), strings.Fields(p.read(contentsFile)))
+
+		recorded := p.read(contentsFile)
+		want := slices.DeleteFunc(strings.Fields(recorded), func(level string) bool { return strings.HasPrefix(level, "klamm.") })
+		for _, l := range supported.OldestLevels {
+			want = append(want, fmt.Sprintf("%s=%d", l.Feature, l.Level))
+		}
+		p.expect("levels", slices.Sorted(slices.Values(p.featureLevels())), slices.Sorted(slices.Values(want)))
+
+		isOff := strings.Contains(p.output("cluster", "config"), "klamm.backup.scope")
+		if hadPoints := strings.Contains(recorded, supported.BackupFeature); isOff == hadPoints {
+			p.t.Errorf("restore points are off: %t, after the levels %q", isOff, recorded)
+		}
+		if info := p.output("cluster", "info"); !regexp.MustCompile(`Not raised +klamm.version\b`).MatchString(info) {
+			p.t.Errorf("the level that is left is not named in:\n%s", info)
+		}
 
 		paused := p.output("cluster", "balancer", "-o", "template={{.state}} {{.paused}}")
 		p.expect("the balancer's state, and whether it is paused", strings.Fields(paused), []string{"off", "true"})

@@ -23,6 +23,14 @@ var obsolete = map[string]string{
 	"event groups_snapshot":                "the log of groups is compacted, and needs no snapshots",
 	"event transactional_producer_refused": "transactions are supported",
 
+	"event groups_load_failed": "it repeated coordinator_load_failed",
+	"event groups_loaded":      "it repeated coordinator_loaded",
+	"event groups_reloaded":    "it repeated coordinator_reloaded",
+	"event groups_unusable":    "it repeated coordinator_unusable",
+
+	"json retains":          noDowngrade,
+	"json schedule_at_risk": noDowngrade,
+
 	"event streams_output_deleted":        "the application stops instead",
 	"event streams_partitioners_differ":   "the application stops instead",
 	"event streams_state_lost":            "the application stops instead",
@@ -34,6 +42,11 @@ var obsolete = map[string]string{
 	"json limit":      pullPlansOnly,
 	"json rightExprs": pullPlansOnly,
 }
+
+const noDowngrade = "no feature level can be lowered"
+
+// removedCommand matches the entries of a command that has nothing left to do.
+var removedCommand = regexp.MustCompile(`^\w+ klamm cluster downgrade\b`)
 
 const pullPlansOnly = "only the plans of pull and push queries had this field, and no release stored or printed them"
 
@@ -61,7 +74,7 @@ func TestNothingReleasedDisappears(t *testing.T) {
 		switch line = strings.TrimSpace(line); {
 		case *record != "":
 			present.add(line)
-		case !present[line] && obsolete[line] == "":
+		case !present[line] && obsolete[line] == "" && !removedCommand.MatchString(line):
 			t.Errorf("released, and now missing: %s", line)
 		}
 	}

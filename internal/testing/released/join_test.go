@@ -42,8 +42,7 @@ func (p *program) writeJoin(ending os.Signal) {
 	}
 }
 
-// TestAJoinSurvivesUpgradesAndRollbacks lets the last release and this version take turns on one directory. Release 0.4
-// cannot read run files, and has to restore their records from the changelogs.
+// TestAJoinSurvivesUpgradesAndRollbacks lets the last release and this version take turns on one directory.
 func TestAJoinSurvivesUpgradesAndRollbacks(t *testing.T) {
 	if *lastRelease == "" {
 		t.Skip("it needs -last BINARY")

@@ -41,6 +41,8 @@ type program struct {
 	broker string   // address of the node that start has started
 	urls   []string // environment variables with the URLs of its services
 	env    []string // further environment variables
+	// release has written the directory, if that is a recording.
+	release string
 }
 
 func newProgram(t *testing.T) *program { return &program{t: t, path: *binary, dir: t.TempDir()} }

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-var queueRecording = recording{name: "queues", since: "0.6", write: (*program).writeQueue}
+var queueRecording = recording{name: "queues", since: "0.6", until: "0.7", write: (*program).writeQueue}
 
 // TestTheQueuesOfEachReleaseKeepTheirJobs opens an ordered queue. The job a1 waits for its second attempt, a2 waits behind it,
 // c1 is dead, and c2 is done.

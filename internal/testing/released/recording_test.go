@@ -23,6 +23,8 @@ type recording struct {
 	name string
 	// since is the first release that has this kind.
 	since string
+	// until is the last release that can write it, or empty.
+	until string
 	// stoppedOnly says that no killed node is recorded. The names of the archives then have no ending.
 	stoppedOnly bool
 	// write starts a node, gives it the data, and ends it with a signal.
@@ -42,6 +44,9 @@ func (r recording) each(t *testing.T, check func(*program)) {
 		if slices.Compare(numbersOf(t, release), numbersOf(t, r.since)) < 0 {
 			continue
 		}
+		if r.until != "" && slices.Compare(numbersOf(t, release), numbersOf(t, r.until)) > 0 {
+			continue
+		}
 
 		for ending, signal := range endings {
 			if r.stoppedOnly && signal == os.Kill {
@@ -52,7 +57,9 @@ func (r recording) each(t *testing.T, check func(*program)) {
 			t.Run(release+"-"+ending, func(t *testing.T) {
 				switch *record {
 				case "":
-					check(unpack(t, archive))
+					p := unpack(t, archive)
+					p.release = release
+					check(p)
 				case release:
 					r.save(t, signal, archive)
 				}

@@ -18,6 +18,8 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/testing/advertise"
 )
 
 // A mirrored run has two clusters that fail independently. This file starts and ends it. mirrorfaults.go has the service's
@@ -81,6 +83,11 @@ func newMirrorRun(seed uint64) *mirrorRun {
 	m.rate = [...]int{0, 0, 0, 4000}[seed/3%4]
 	m.apps = newApplications(m)
 
+	if m.likeKafka {
+		levels := new(advertise.Levels)
+		levels.Set(mirroring.Feature, 0)
+		m.old.c.Between = levels
+	}
 	if seed%2 == 0 {
 		m.addUncleanElections()
 	}
@@ -178,9 +185,6 @@ func (m *mirrorRun) withClusters(f func()) []string {
 func (m *mirrorRun) prepare() error {
 	m.old.recover()
 	m.home.recover()
-	if m.likeKafka {
-		m.old.insist("take the feature away", func() error { return m.old.administer(dropMirrorFeature) })
-	}
 
 	for _, side := range []*run{m.old, m.home} {
 		if err := side.create(probeTopic, 1); err != nil {

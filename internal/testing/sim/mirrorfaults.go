@@ -19,7 +19,6 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/protocol/balancing"
-	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/mirror"
@@ -206,14 +205,6 @@ func (m *mirrorRun) tierCopies(r *run) (string, func()) {
 		}
 	}
 	return fmt.Sprintf("tier the topics: %v", errs), nothing
-}
-
-func dropMirrorFeature(ctx context.Context, adm *kadm.Client) error {
-	results, err := adm.UpdateFeatures(ctx, false, kadm.FeatureUpdate{Feature: mirroring.Feature, UpgradeType: 2})
-	if err != nil {
-		return err
-	}
-	return results.Error()
 }
 
 // watchResyncs takes away every reason that a follower of the home has to resync, and reports one that still does.

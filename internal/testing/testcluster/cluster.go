@@ -28,6 +28,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/storage/objectstore"
+	"github.com/klamm/klamm/internal/testing/advertise"
 	"github.com/klamm/klamm/internal/testing/skew"
 )
 
@@ -40,6 +41,8 @@ type Cluster struct {
 	Nodes map[int32]*Node
 	// Store is the object store of the nodes that enable tiered storage, from their next start on. It may be nil.
 	Store objectstore.Store
+	// Levels are the feature levels that the nodes report to clients in place of their own.
+	Levels advertise.Levels
 
 	tb      testing.TB
 	net     *network
@@ -177,6 +180,7 @@ func (n *Node) Start() error {
 	n.machine, n.Metrics = n.c.net.machine(), prometheus.NewRegistry()
 	host := node.Host{Listen: n.machine.listen, Dial: n.machine.dial, Disk: n.Disk, Now: n.clock.Now, Store: n.c.Store}
 	host.Memory = n.Memory
+	host.Interceptor = &n.c.Levels
 	if dial, machine := n.Dial, n.machine; dial != nil {
 		host.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return dial(ctx, addr, func() (net.Conn, error) { return machine.dial(ctx, network, addr) })

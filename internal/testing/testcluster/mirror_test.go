@@ -526,15 +526,8 @@ func TestAMirrorStopsAtItsTeamsStorageLimit(t *testing.T) {
 	})
 }
 
-func TestMirrorTopicsNeedTheirFeature(t *testing.T) {
+func TestAnInternalTopicCannotBeAMirror(t *testing.T) {
 	m := startMirror(t, 1, mirroring.KeySourceIDs+"=abc")
-	lower := func() error {
-		q := kmsg.NewPtrUpdateFeaturesRequest()
-		q.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: mirroring.Feature, UpgradeType: 2}}
-		a, err := q.RequestWith(m.ctx, m.client)
-		m.must(err)
-		return kerr.ErrorForCode(a.ErrorCode)
-	}
 	key := []kadm.AlterConfig{{Name: mirroring.KeyName, Value: new("west")}}
 	refusesKey := func(topic, reason string) {
 		t.Helper()
@@ -545,14 +538,4 @@ func TestMirrorTopicsNeedTheirFeature(t *testing.T) {
 
 	m.must(m.admin.CommitAllOffsets(m.ctx, "billing", kadm.OffsetsList{{Topic: m.name}}.Offsets()))
 	refusesKey("__consumer_offsets", "cannot be a mirror")
-
-	for _, key := range []string{mirroring.KeyName, mirroring.KeySourceIDs} {
-		m.refused(lower(), kerr.InvalidUpdateVersion, "")
-		m.set(key, "")
-	}
-	m.must(lower())
-
-	refusesKey(m.name, "klamm cluster upgrade")
-	_, err := m.admin.CreateTopic(m.ctx, 1, 1, map[string]*string{mirroring.KeyName: new("west")}, "new")
-	m.refused(err, kerr.InvalidConfig, "")
 }

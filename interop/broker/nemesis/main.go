@@ -164,7 +164,7 @@ func run(ctx context.Context, o options) (err error) {
 		all = slices.Concat(balancerFaults(), all)
 	}
 	if o.next != "" {
-		all = slices.Concat(releases(o.klamm, o.next), all)
+		all = slices.Concat(upgradeFaults(o.klamm, o.next), all)
 	}
 	var plan []attack
 	for _, f := range all {

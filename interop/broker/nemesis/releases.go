@@ -17,16 +17,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/protocol/balancing"
+	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/releases"
 )
 
 // skewed is a topic that the old release creates with all its partitions on node 1.
 const skewed = "skewed"
 
-// releases are an upgrade from the last release, node by node, the way back, and the raising of the feature levels, which ends
-// it.
-func releases(from, to string) []fault {
+// upgradeFaults are an upgrade from the oldest supported release, node by node, the way back, and the raising of the feature
+// level, which ends it. With lower-levels before them, they begin as a cluster that has never raised the old release's levels.
+func upgradeFaults(from, to string) []fault {
 	r := &release{old: from, next: to}
 	return []fault{
+		{name: "lower-levels", begin: r.lowerLevels, end: revive, alone: true},
 		{name: "upgrade", begin: r.upgrade, end: revive, alone: true},
 		{name: "rollback", begin: r.rollBack, end: revive, alone: true},
 		{name: "upgrade-again", begin: r.upgrade, end: revive, alone: true},
@@ -38,47 +41,34 @@ func releases(from, to string) []fault {
 type release struct {
 	old, next string // their paths
 
-	// These describe the old release, once the upgrade has begun.
-	version string // such as 0.5
-	levels  map[string]int16
+	// levels are those that the cluster must have until raiseLevels. They are nil before the first upgrade.
+	levels map[string]int16
+	// wasLow says that lowerLevels has run, so that the upgrade has to turn the balancer and the restore points off.
+	wasLow bool
 }
 
-// hadBalancer reports whether the old release has a balancer. The nemesis pauses that whenever nothing may move.
-func (r *release) hadBalancer() bool { return r.levels[balancing.Feature] > 0 }
-
-// examineOld notes the old release's version and feature levels.
-func (r *release) examineOld(ctx context.Context, c *cluster) error {
-	out, err := c.klamm(ctx, r.old, "version", "-o", "template={{.version}}")
-	if err != nil {
-		return err
-	}
-	r.version = majorAndMinor.FindString(string(out))
-
-	r.levels, err = c.levels(ctx)
+// lowerLevels turns all of the old release's own features off.
+func (r *release) lowerLevels(ctx context.Context, c *cluster, _ *node) error {
+	r.wasLow = true
+	_, err := c.klamm(ctx, r.old, "cluster", "downgrade")
 	return err
 }
 
-var majorAndMinor = regexp.MustCompile(`^\d+\.\d+`)
-
-// steerBalancer pauses or resumes the balancer, if the old release has one.
-func (r *release) steerBalancer(ctx context.Context, c *cluster, verb string) error {
-	if !r.hadBalancer() {
-		return nil
-	}
-
-	_, err := c.klamm(ctx, r.old, "cluster", "balancer", verb)
-	return err
-}
-
-// upgrade installs the next release. No level may rise and nothing may move, although the cluster is uneven.
-func (r *release) upgrade(ctx context.Context, c *cluster, _ *node) error {
-	if err := r.examineOld(ctx, c); err != nil {
+// upgrade installs the next release. Only the old release's levels may rise, and nothing may move although the cluster is
+// uneven.
+func (r *release) upgrade(ctx context.Context, c *cluster, _ *node) (err error) {
+	if r.levels, err = c.levels(ctx); err != nil {
 		return err
 	}
-	if err := r.steerBalancer(ctx, c, "pause"); err != nil {
-		return err
+	for _, l := range releases.OldestLevels {
+		r.levels[l.Feature] = l.Level
 	}
 
+	if !r.wasLow {
+		if _, err := c.klamm(ctx, r.old, "cluster", "balancer", "pause"); err != nil {
+			return err
+		}
+	}
 	if err := r.createSkewed(ctx, c); err != nil {
 		return err
 	}
@@ -87,15 +77,8 @@ func (r *release) upgrade(ctx context.Context, c *cluster, _ *node) error {
 		return err
 	}
 
-	for i, n := range c.nodes {
-		if err := c.install(ctx, n, r.next); err != nil {
-			return err
-		}
-		if i == 0 && len(c.nodes) > 1 {
-			if _, err := c.klamm(ctx, r.next, "cluster", "upgrade"); err == nil || !strings.Contains(err.Error(), "too old") {
-				return errors.Join(errors.New("the levels must be refused while nodes are too old"), err)
-			}
-		}
+	if err := r.installNext(ctx, c); err != nil {
+		return err
 	}
 
 	interval := fmt.Sprintf("%s=%d", balancing.KeyInterval, balancerInterval.Milliseconds())
@@ -105,19 +88,46 @@ func (r *release) upgrade(ctx context.Context, c *cluster, _ *node) error {
 	if err := pause(ctx, 10*balancerInterval); err != nil {
 		return err
 	}
-	return errors.Join(r.checkBalancerOff(ctx, c), r.checkOldLevels(ctx, c), c.checkUnmoved(ctx, before))
+	return errors.Join(checkNothingStarted(ctx, c, r.next, r.wasLow), r.checkLevels(ctx, c), c.checkUnmoved(ctx, before))
 }
 
-// raiseLevels also turns the balancer on, and waits until it has given each node a part of the skewed topic.
+// installNext upgrades the active controller last, as the manual says, so that new brokers run under an old controller.
+func (r *release) installNext(ctx context.Context, c *cluster) error {
+	active, err := c.controller(ctx)
+	if err != nil {
+		return err
+	}
+
+	for _, n := range c.nodes {
+		if n == active {
+			continue
+		}
+		if err := c.install(ctx, n, r.next); err != nil {
+			return err
+		}
+
+		_, err := c.klamm(ctx, r.next, "cluster", "upgrade", "--dry-run")
+		if err == nil || !strings.Contains(err.Error(), "too old") {
+			return errors.Join(errors.New("the level must be refused while nodes are too old"), err)
+		}
+	}
+	return c.install(ctx, active, r.next)
+}
+
+// raiseLevels also resumes the balancer, and waits until it has given each node a part of the skewed topic.
 func (r *release) raiseLevels(ctx context.Context, c *cluster, _ *node) error {
 	if _, err := c.klamm(ctx, r.next, "cluster", "upgrade"); err != nil {
 		return err
 	}
-	_, err := c.klamm(ctx, r.next, "cluster", "downgrade", "--to", r.version)
-	if err == nil || !strings.Contains(err.Error(), "cannot go back") {
-		return errors.Join(errors.New("the raised levels must end the way back"), err)
+	if err := checkNothingStarted(ctx, c, r.next, r.wasLow); err != nil {
+		return err
 	}
-	if err := r.steerBalancer(ctx, c, "resume"); err != nil {
+
+	_, err := c.klamm(ctx, r.old, "cluster", "downgrade")
+	if err == nil || !strings.Contains(err.Error(), "cannot go back") {
+		return errors.Join(errors.New("the raised level must end the way back"), err)
+	}
+	if _, err := c.klamm(ctx, r.next, "cluster", "balancer", "resume"); err != nil {
 		return err
 	}
 
@@ -126,8 +136,8 @@ func (r *release) raiseLevels(ctx context.Context, c *cluster, _ *node) error {
 		if err != nil {
 			return err
 		}
-		if maps.Equal(levels, r.levels) {
-			return errors.New("no feature level has risen")
+		if levels[releases.Feature] <= r.levels[releases.Feature] {
+			return fmt.Errorf("%s has not risen", releases.Feature)
 		}
 
 		metadata, err := c.nodes[0].metadata(ctx, skewed)
@@ -148,16 +158,10 @@ func (r *release) raiseLevels(ctx context.Context, c *cluster, _ *node) error {
 
 // rollBack installs the old release, which must accept what the next one has stored.
 func (r *release) rollBack(ctx context.Context, c *cluster, _ *node) error {
-	if r.version == "" {
+	if r.levels == nil {
 		return errors.New("a rollback needs an upgrade before it; add upgrade to -faults")
 	}
 
-	if err := r.steerBalancer(ctx, c, "pause"); err != nil {
-		return err
-	}
-	if _, err := c.klamm(ctx, r.next, "cluster", "downgrade", "--to", r.version); err != nil {
-		return err
-	}
 	if err := c.awaitInSync(ctx, time.Minute); err != nil {
 		return err
 	}
@@ -171,12 +175,12 @@ func (r *release) rollBack(ctx context.Context, c *cluster, _ *node) error {
 			return err
 		}
 	}
-	return errors.Join(r.checkOldLevels(ctx, c), c.checkUnmoved(ctx, before))
+	return errors.Join(checkNothingStarted(ctx, c, r.old, r.wasLow), r.checkLevels(ctx, c), c.checkUnmoved(ctx, before))
 }
 
-// checkBalancerOff returns an error unless the balancer is still paused, or off because of its feature level.
-func (r *release) checkBalancerOff(ctx context.Context, c *cluster) error {
-	out, err := c.klamm(ctx, r.next, "cluster", "balancer", "-o", "json")
+// checkNothingStarted returns an error unless the balancer is paused, and restore points are off exactly if they were before.
+func checkNothingStarted(ctx context.Context, c *cluster, binary string, hadNoPoints bool) error {
+	out, err := c.klamm(ctx, binary, "cluster", "balancer", "-o", "json")
 	if err != nil {
 		return err
 	}
@@ -185,16 +189,23 @@ func (r *release) checkBalancerOff(ctx context.Context, c *cluster) error {
 	if err := json.Unmarshal(out, &status); err != nil {
 		return err
 	}
-	if status.State != balancing.Off || status.Paused != r.hadBalancer() {
-		return errors.New("the balancer should be off: " + string(out))
+	if status.State != balancing.Off || !status.Paused {
+		return errors.New("the balancer should be paused: " + string(out))
 	}
-	return nil
+
+	settings, err := c.klamm(ctx, binary, "cluster", "config")
+	if err == nil && noPoints.Match(settings) != hadNoPoints {
+		return errors.New("the upgrade has turned restore points on or off: " + string(settings))
+	}
+	return err
 }
 
-func (r *release) checkOldLevels(ctx context.Context, c *cluster) error {
+var noPoints = regexp.MustCompile(regexp.QuoteMeta(points.KeyScope) + `\s+` + points.ScopeNone)
+
+func (r *release) checkLevels(ctx context.Context, c *cluster) error {
 	levels, err := c.levels(ctx)
 	if err == nil && !maps.Equal(levels, r.levels) {
-		return fmt.Errorf("the feature levels are %v, and release %s had %v", levels, r.version, r.levels)
+		return fmt.Errorf("the feature levels are %v, and should be %v", levels, r.levels)
 	}
 	return err
 }
@@ -230,20 +241,11 @@ func (r *release) createSkewed(ctx context.Context, c *cluster) error {
 	const partitions = 120
 
 	// A balancer leaves partitions alone for a day if a client has placed them, so the controller has to choose node 1.
-	if r.hadBalancer() {
-		topic := kmsg.CreateTopicsRequestTopic{Topic: skewed, NumPartitions: partitions, ReplicationFactor: 1}
-		return errors.Join(
-			r.configureOthers(ctx, c, "--set", balancing.KeyDrain+"=true"),
-			c.createOnFirstNode(ctx, topic),
-			r.configureOthers(ctx, c, "--unset", balancing.KeyDrain))
-	}
-
-	topic := kmsg.CreateTopicsRequestTopic{Topic: skewed, NumPartitions: -1, ReplicationFactor: -1}
-	for p := range int32(partitions) {
-		assignment := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: []int32{1}}
-		topic.ReplicaAssignment = append(topic.ReplicaAssignment, assignment)
-	}
-	return c.createOnFirstNode(ctx, topic)
+	topic := kmsg.CreateTopicsRequestTopic{Topic: skewed, NumPartitions: partitions, ReplicationFactor: 1}
+	return errors.Join(
+		r.configureOthers(ctx, c, "--set", balancing.KeyDrain+"=true"),
+		c.createOnFirstNode(ctx, topic),
+		r.configureOthers(ctx, c, "--unset", balancing.KeyDrain))
 }
 
 // configureOthers changes a setting of all nodes except the first.

@@ -17,9 +17,8 @@ import (
 type counterpart struct {
 	// store is the source's. It is open while the source has copies of reversed topics, and until their records are deleted.
 	store *mirrors.Store
-	// home is the id of this cluster, and level the source's level of mirroring.Feature.
-	home  string
-	level int16
+	// home is the id of this cluster.
+	home string
 	// isClean says that the source is known to have no counterpart.
 	isClean bool
 	// refusal says why the source cannot have one, and refusedAt when that was found. failure is any other error.
@@ -46,7 +45,7 @@ func (r *Reconciler) wantedCounterpart() (c mirrors.Counterpart) {
 }
 
 // openCounterpart reads the source's feature level, and opens its store, if the mirror has a use for them.
-func (r *Reconciler) openCounterpart(ctx context.Context, v *clusterView) (err error) {
+func (r *Reconciler) openCounterpart(ctx context.Context, v *clusterView) error {
 	c := &r.counterpart
 	c.home = v.home.Cluster
 	if time.Since(c.refusedAt) < refusedInterval {
@@ -61,17 +60,21 @@ func (r *Reconciler) openCounterpart(ctx context.Context, v *clusterView) (err e
 		return nil
 	}
 
-	if c.level, err = mirrors.FeatureLevel(ctx, v.source.Client); err != nil {
+	if c.store != nil {
+		return nil
+	}
+
+	level, err := mirrors.FeatureLevel(ctx, v.source.Client)
+	if err != nil {
 		return err
 	}
 
 	switch {
-	case c.level >= mirroring.StandbyLevel && c.store == nil:
+	case level >= mirroring.StandbyLevel:
 		c.store = mirrors.Open(v.source.Client)
-	case c.level >= mirroring.StandbyLevel:
 	case !wanted.IsEmpty():
 		c.refusal = r.cannotTakeOver("its feature levels are too low", "upgrade it, and run klamm cluster upgrade there")
-	case c.store == nil:
+	default:
 		c.isClean = true
 	}
 	return nil
@@ -144,11 +147,7 @@ func (r *Reconciler) updateCounterpart(ctx context.Context) {
 	}
 
 	wanted, err := c.store.PutCounterpart(ctx, r.Ledger, func(m *mirrors.Stored) mirrors.Counterpart {
-		wanted := mirrors.CounterpartOf(m, c.home)
-		if c.level < mirroring.StandbyLevel { // the source is about to return to a release that has none
-			return wanted.WithoutTopics()
-		}
-		return wanted
+		return mirrors.CounterpartOf(m, c.home)
 	})
 	if errors.Is(err, mirrors.ErrGone) {
 		return

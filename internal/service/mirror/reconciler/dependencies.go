@@ -108,7 +108,7 @@ func (k *knownJobs) readReports(ctx context.Context, cl *client.Client) {
 	}
 }
 
-// readTargets asks for the targets of delay topics, because the schedulers of release 0.6 publish no reports.
+// readTargets asks for the targets of delay topics. They are known even if a scheduler may not publish reports.
 func readTargets(ctx context.Context, cl *client.Client, groups *offsets.Reading, inSource bool) map[string]string {
 	query := settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Keys: []string{delay.KeyTarget}}
 	for group := range groups.Groups(inSource) {

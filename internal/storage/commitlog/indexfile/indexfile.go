@@ -17,8 +17,6 @@ import (
 
 const (
 	indexMagic = "KLIX\x02\x00\x00\x00"
-	// oldIndexMagic begins the only block of a file from releases up to 0.6.
-	oldIndexMagic = "KLIX\x01\x00\x00\x00"
 
 	indexHead = 8 + 8 + 4 + 4 + 4 // magic, base, checksum of the previous block, checksum of a batch header, entries
 

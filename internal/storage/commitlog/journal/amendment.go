@@ -9,9 +9,9 @@ import (
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 )
 
-// A partition has two frames in the journal: a base, which is a unit as every release reads it, and perhaps an amendment, which
-// has what has changed since, and what only this release knows. Releases up to 0.6 take an amendment for the deletion of a
-// directory that they do not have. docs/reference/format/journal.md has the format.
+// A partition has two frames in the journal: a base, which is a whole unit, and perhaps an amendment, which has what has changed
+// since, and what is in cache files. An amendment has the kind of a deletion, with a name that no directory has.
+// docs/reference/format/journal.md has the format.
 
 // How the payloads of the newer frames begin. No directory has such a name.
 const (
@@ -38,14 +38,11 @@ func Entry(u *Unit, bugs Bugs) []byte {
 func appendEntry(b []byte, u *Unit, bugs Bugs) (_ []byte, baseSize int) {
 	from := len(b)
 	if u.Amends {
-		return appendAmendment(b, u, false), 0
+		return appendAmendment(b, u), 0
 	}
 
 	base, amendment := *u, *u
-	switch {
-	case u.Complete != nil:
-		base.Producers, base.Aborted = u.Complete.Producers, u.Complete.Aborted
-	case u.Incomplete():
+	if u.Incomplete() {
 		base.Segments = slices.Clone(u.Segments)
 		if !bugs.UnmarkedBase {
 			base.Segments[len(u.Segments)-1].Until = incompleteUntil
@@ -57,24 +54,19 @@ func appendEntry(b []byte, u *Unit, bugs Bugs) (_ []byte, baseSize int) {
 	baseSize = len(b) - from
 	if u.Incomplete() {
 		amendment.Segments = u.Segments[len(u.Segments)-1:]
-		b = appendAmendment(b, &amendment, u.Complete != nil)
+		b = appendAmendment(b, &amendment)
 	}
 	return b, baseSize
 }
 
-// appendAmendment appends the frame for a unit with only the last segment. If replaces is set, the base's producers and
-// aborted transactions do not count.
-func appendAmendment(b []byte, u *Unit, replaces bool) []byte {
+// appendAmendment appends the frame for a unit with only the last segment.
+func appendAmendment(b []byte, u *Unit) []byte {
 	return framing.Append(b, frameGone, func(b []byte) []byte {
 		b = append(b, amendmentPrefix[1:]...)
 		name := u.ID.Dir()
 		b = append(binary.AppendUvarint(b, uint64(len(name))), name...)
 
-		flag := byte(0)
-		if replaces {
-			flag = 1
-		}
-		b = append(b, flag)
+		b = append(b, 0) // see replacesBase
 		b = binary.AppendUvarint(b, uint64(u.StoredTo))
 		b = binary.AppendUvarint(b, uint64(u.Longest))
 		b = producer.AppendIdleRefs(b, u.Idle)
@@ -133,7 +125,7 @@ func ParseEntry(b []byte) (*Unit, error) {
 // amend returns a base as an amendment changes it.
 func amend(base *Unit, amendment []byte) (*Unit, error) {
 	r := framing.NewReader(amendment)
-	replaces := r.Uint() == 1
+	replaces := r.Uint() == replacesBase
 	storedTo, longest := r.Uint(), r.Uint()
 	idle := producer.ReadIdleRefs(r)
 

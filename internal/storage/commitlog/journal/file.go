@@ -23,11 +23,6 @@ const (
 	maxGroup = 16 << 20
 	// maxUnit is what the length of a group's frame can express.
 	maxUnit = math.MaxUint32 - 1
-
-	// Releases up to 0.6 take a longer frame for damage, and do not start with a longer file. The journal stays within both
-	// limits as long as its newest units allow that, so that a node can roll back. The reader has neither limit.
-	oldMaxFrame   = 256 << 20
-	oldMaxJournal = 4 << 30
 )
 
 // The kinds of frames.
@@ -60,8 +55,6 @@ type file struct {
 	units map[string]unitRef
 	// live is the sum of the sizes in units.
 	live int64
-	// oversized means that the file had a frame above oldMaxFrame when it was opened.
-	oversized bool
 }
 
 // unitRef is the place of a partition's newest unit.
@@ -167,14 +160,8 @@ func (e *SyncError) Error() string { return "fsync: " + e.err.Error() }
 // Unwrap returns the cause.
 func (e *SyncError) Unwrap() error { return e.err }
 
-// bloated reports whether the file should be compacted: most of it is old, or release 0.6 could soon not read it.
-func (j *file) bloated() bool {
-	mostlyOld := j.end > 1<<20 && j.end > 4*j.live
-	// A compaction has to gain something, or a journal whose newest units are that large would be rewritten after each group.
-	nearLimit := j.end > oldMaxJournal-2*oldMaxFrame && j.end-j.live > j.live/8
-
-	return mostlyOld || nearLimit || j.oversized
-}
+// bloated reports whether the file should be compacted, because most of it is old.
+func (j *file) bloated() bool { return j.end > 1<<20 && j.end > 4*j.live }
 
 // compact replaces the file by one with only the newest units.
 func (j *file) compact() error { return j.rewrite(j.f, j.units) }
@@ -209,7 +196,6 @@ func (j *file) rewrite(from io.ReaderAt, units map[string]unitRef) error {
 
 	j.f = f
 	j.end, j.units, j.live = written.end, written.units, written.live
-	j.oversized = false
 	return nil
 }
 

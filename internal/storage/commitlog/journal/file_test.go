@@ -85,32 +85,20 @@ func (r repeated) ReadAt(p []byte, pos int64) (n int, _ error) {
 	return n, nil
 }
 
-func TestTheLargeJournalsOfEarlierReleasesAreRead(t *testing.T) {
+func TestLargeJournalsAreRead(t *testing.T) {
 	if testing.Short() {
 		t.Skip("reads more than 4 GiB")
 	}
 
-	for _, c := range []struct{ payload, groups int }{{oldMaxFrame, 1}, {oldMaxFrame + 1, 1}, {1 << 18, oldMaxJournal >> 18}} {
+	for _, c := range []struct{ payload, groups int }{{256<<20 + 1, 1}, {1 << 18, 4 << 30 >> 18}} {
 		file := repeated{head: new(file).appendHead(nil)}
 		file.frame, _ = appendGroup(nil, paddedUnit(layout.ID{Topic: "a"}, c.payload-1))
 		size := int64(len(file.head)) + int64(c.groups)*int64(len(file.frame))
 
 		l, err := read(file, size)
-		if err != nil || !l.whole || l.end != size || len(l.units) != 1 || l.oversized != (c.payload > oldMaxFrame) {
+		if err != nil || !l.whole || l.end != size || len(l.units) != 1 {
 			t.Errorf("%+v: got %+v, %v", c, l, err)
 		}
-	}
-}
-
-func TestAJournalIsCompactedBeforeEarlierReleasesWouldRefuseIt(t *testing.T) {
-	for _, live := range []int64{1 << 30, 2 << 30, 3 << 30} {
-		if j := (&file{live: live, end: oldMaxJournal - oldMaxFrame - framing.HeadSize}); !j.bloated() {
-			t.Errorf("with %d bytes of units, the next group may exceed the limit", live)
-		}
-	}
-
-	if j := (&file{live: 5 << 30, end: 5<<30 + maxGroup}); j.bloated() {
-		t.Error("a journal that cannot shrink is compacted after each group")
 	}
 }
 

@@ -58,7 +58,7 @@ func FuzzAmendment(f *testing.F) {
 	}
 	u := base()
 	u.Segments, u.StoredTo, u.Idle = u.Segments[1:], 5, []producer.IdleRef{{ID: 3, Size: 90}}
-	payload, _ := framing.Next(appendAmendment(nil, u, false))
+	payload, _ := framing.Next(appendAmendment(nil, u))
 	_, amendment, _ := amendedName(payload)
 	mutate.Add(f, 100, amendment)
 

@@ -250,7 +250,6 @@ func (j *Journal) resume(last loaded) (err error) {
 		return err
 	}
 	f.end, f.units, f.live = last.end, last.units, last.live
-	f.oversized = last.oversized
 
 	if err := f.f.Truncate(f.end); err != nil {
 		return err

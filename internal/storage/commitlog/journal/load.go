@@ -21,8 +21,6 @@ type loaded struct {
 	boot  string // from the last frameOpen
 	clean bool   // the last frame is frameClean
 	whole bool   // nothing is missing or damaged, except for what a crash may tear off
-
-	oversized bool // see file
 }
 
 // load is read for a file.
@@ -65,7 +63,6 @@ func read(from io.ReaderAt, size int64) (loaded, error) {
 			return damaged, nil
 		}
 
-		l.oversized = l.oversized || len(p) > oldMaxFrame
 		l.end += int64(n)
 	}
 	if frames.err != nil {

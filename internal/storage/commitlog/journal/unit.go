@@ -19,7 +19,7 @@ type Unit struct {
 	HighWatermark int64
 	// Point is the recovery point: the log's end at that moment. In the Journal, everything below it is durable.
 	Point int64
-	// Void means that Klamm 0.2 was emptying the log, and no file counts.
+	// Void means that the log was being emptied, and no file counts. Only old journals have it.
 	Void bool
 	// Gen is the generation of new segments.
 	Gen uint32
@@ -52,9 +52,6 @@ type Unit struct {
 	// Amends is for writing. It means that the unit has only the last segment, and the producers and aborted transactions from
 	// the point of its base on.
 	Amends bool
-	// Complete is for writing, and usually nil. It has all producers and aborted transactions of an incomplete unit, for an older
-	// release.
-	Complete *Unit
 	// BasePoint is set by reading. It is the point of the base that the unit was read with, or -1 if that cannot be amended.
 	BasePoint int64
 }
@@ -84,8 +81,7 @@ func (u *Unit) ForgetContents() {
 	u.StoredTo, u.Longest = 0, 0
 }
 
-// purgedBias is added to Unit.Purged, which shares a field with Unit.Void. Klamm 0.3 refuses units with more fields, but
-// ignores all values of this one except 1.
+// purgedBias is added to Unit.Purged, which shares a field with Unit.Void. The value 1 means Void.
 const purgedBias = 2
 
 func appendUnit(b []byte, u *Unit) []byte {

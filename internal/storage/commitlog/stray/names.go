@@ -42,7 +42,7 @@ func asideName(id layout.ID, tag []byte, suffix string) string {
 	return id.Topic[:min(len(id.Topic), layout.MaxName-len(rest))] + rest
 }
 
-// parseName reads a stray's name. since is zero in one that Klamm 0.2 has set aside.
+// parseName reads a stray's name. since is zero in an old name without a time.
 func parseName(name string) (d directory, ok bool) {
 	rest, ok := strings.CutSuffix(name, straySuffix)
 	i := strings.LastIndexByte(rest, '.')
