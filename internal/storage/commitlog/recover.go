@@ -315,9 +315,12 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 	w.facts.uncleaned = file.Until == 0
 	defer w.close()
 	defer func() { r.dir.d.metrics.recovered.Add(float64(w.pos - from)) }()
-	ends := next
+	ends, most := next, int64(math.MaxInt64)
+	if next >= 0 {
+		most = next
+	}
 	if file.Until > 0 { // a cleaner may have removed its last batches
-		ends = -1
+		ends, most = -1, min(most, file.Until)
 	}
 	epoch, knownSize := r.state.eps.Last(), r.knownSize(s)
 	now := r.dir.d.opt.Now().UnixMilli()
@@ -329,7 +332,7 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 		if err == nil {
 			err = r.fits(b, epoch, w, ends, files[1:])
 		}
-		if err == nil && file.Until > 0 && b.NextOffset() > file.Until { // a gap before it would pass for a cleaner's
+		if err == nil && b.NextOffset() > most { // a gap before it would pass for a cleaner's
 			err = outOfOrder(b, w.off)
 		}
 		if err == nil && w.pos < knownSize { // the last batch of a segment has no neighbor that could contradict it

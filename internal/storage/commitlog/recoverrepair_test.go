@@ -229,3 +229,21 @@ func TestALogWhoseLostEndWasCompactedElsewhereEndsInTheRightEpoch(t *testing.T) 
 		t.Errorf("the log ends at offset %d in epoch %d", end, a.l.EpochAt(end-1))
 	}
 }
+
+func TestARaisedOffsetBeforeOtherDamageDoesNotReachIntoTheNextSegment(t *testing.T) {
+	const offsetByte, magicByte = 5, 16
+
+	all, history := filledReplicas(t)
+	a := all[0]
+	change(t, a.mem, a.l.Segments()[0].Path, offsetByte, flip(0))
+	change(t, a.mem, a.l.Segments()[0].Path, int64(len(history[0]))+magicByte, flip(2))
+	a.restart(".summary", "klamm.journal", "klamm.recent")
+
+	if damage := a.l.Damage(); len(damage) != 1 || damage[0].From != 0 || damage[0].To != 2 {
+		t.Fatalf("the damage is %v", damage)
+	}
+	must(t, a.l.Repair(t.Context(), a.l.Damage()[0], []Source{sourceOf(all[1])}))
+	if !bytes.Equal(readAll(t, a.l), slices.Concat(history...)) {
+		t.Errorf("the log differs, and has the damage %v", a.l.Damage())
+	}
+}
