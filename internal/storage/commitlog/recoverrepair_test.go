@@ -230,20 +230,28 @@ func TestALogWhoseLostEndWasCompactedElsewhereEndsInTheRightEpoch(t *testing.T) 
 	}
 }
 
-func TestARaisedOffsetBeforeOtherDamageDoesNotReachIntoTheNextSegment(t *testing.T) {
-	const offsetByte, magicByte = 5, 16
+func TestARaisedOffsetBeforeOtherDamageIsNoGap(t *testing.T) {
+	const magicByte = 16
 
-	all, history := filledReplicas(t)
-	a := all[0]
-	change(t, a.mem, a.l.Segments()[0].Path, offsetByte, flip(0))
-	change(t, a.mem, a.l.Segments()[0].Path, int64(len(history[0]))+magicByte, flip(2))
-	a.restart(".summary", "klamm.journal", "klamm.recent")
+	for name, offsetByte := range map[string]int64{"beyond the segment": 5, "within the segment": 7} {
+		for _, restart := range []bool{true, false} {
+			all, history := filledReplicas(t)
+			a := all[0]
+			change(t, a.mem, a.l.Segments()[0].Path, offsetByte, flip(0))
+			change(t, a.mem, a.l.Segments()[0].Path, int64(len(history[0]))+magicByte, flip(2))
+			if restart {
+				a.restart(".summary", "klamm.journal", "klamm.recent")
+			}
 
-	if damage := a.l.Damage(); len(damage) != 1 || damage[0].From != 0 || damage[0].To != 2 {
-		t.Fatalf("the damage is %v", damage)
-	}
-	must(t, a.l.Repair(t.Context(), a.l.Damage()[0], []Source{sourceOf(all[1])}))
-	if !bytes.Equal(readAll(t, a.l), slices.Concat(history...)) {
-		t.Errorf("the log differs, and has the damage %v", a.l.Damage())
+			d := onlyDamage(t, a)
+			if d.From != 0 || d.To != 2 {
+				t.Fatalf("%s: the damage is %v", name, d)
+			}
+
+			must(t, a.l.Repair(t.Context(), d, []Source{sourceOf(all[1])}))
+			if !bytes.Equal(readAll(t, a.l), slices.Concat(history...)) {
+				t.Errorf("%s: the log differs, and has the damage %v", name, a.l.Damage())
+			}
+		}
 	}
 }

@@ -174,8 +174,8 @@ func (w *walker) next(b record.Batch) {
 
 // follows returns what is wrong with the offsets of the batch b at the current position. Offsets
 // increase, and a log cleaner may have left a gap. The CRC does not cover the base offset, so a gap
-// counts only if the next batch agrees with it. After the last batch, it has to agree with end, the
-// offset where the segment ends, unless that is -1.
+// counts only if the next batch agrees with it. Without an intact header there, it has to agree with end,
+// the offset where the segment ends, unless that is -1.
 func (w *walker) follows(b record.Batch, end int64) error {
 	base, next := b.BaseOffset(), b.NextOffset()
 	switch {
@@ -186,8 +186,10 @@ func (w *walker) follows(b record.Batch, end int64) error {
 	}
 	v := w.behind(b)
 	defer v.close()
-	switch c, err := v.header(); {
-	case err == io.EOF && end >= 0 && next != end, err == nil && c.BaseOffset() < next && c.BaseOffset() >= w.off:
+
+	c, err := v.header()
+	alone := err == io.EOF || isBad(err)
+	if alone && end >= 0 && next != end || err == nil && c.BaseOffset() < next && c.BaseOffset() >= w.off {
 		return outOfOrder(b, w.off)
 	}
 	return nil
