@@ -92,19 +92,19 @@ func (p *Partition) condition() (c wire.ReplicaCondition, due bool) {
 // errDamagedEnd is why a follower does not fetch: its offset would vouch for records that it lacks, and its epoch may be wrong.
 var errDamagedEnd = errors.New("the end of the log is damaged, and has to be repaired first")
 
-// dropDamagedEnd removes the damaged end of a follower's log, for which the leader of that epoch has no records. It reports
-// whether it did. A member of the ISR keeps it, because it could be elected and then use those offsets again.
-func (p *Partition) dropDamagedEnd(d *commitlog.Damage, epoch int32) bool {
+// dropEnd removes the records from an offset on, of a log that follows in that epoch and for which stands still holds. It reports
+// whether it did. A member of the ISR keeps them, because it could be elected and then use those offsets again.
+func (p *Partition) dropEnd(from int64, epoch int32, stands func() bool) bool {
 	p.mu.Lock()
-	if !p.followsIn(epoch) || slices.Contains(p.state.ISR(), p.self) || p.Log().DamagedEnd() != d {
+	if !p.followsIn(epoch) || slices.Contains(p.state.ISR(), p.self) || !stands() {
 		p.mu.Unlock()
 		return false
 	}
 
 	return p.shortenAndUnlock(lifecycle.Truncate, func(l *commitlog.Log) error {
-		if start := l.Bounds().Start; d.From <= start {
+		if start := l.Bounds().Start; from <= start {
 			return l.ResetWith(start, l.Producers().SeedAt(start))
 		}
-		return l.Truncate(d.From)
+		return l.Truncate(from)
 	}) == nil
 }

@@ -97,7 +97,7 @@ func (r *repairer) look(partitions ...*Partition) {
 }
 
 func (r *repairer) hasWork(p *Partition, image *metadata.Image) bool {
-	return len(p.Log().Damage()) > 0 || p.needsCheck(image) && !p.checked.Load()
+	return len(p.Log().Damage()) > 0 || p.endsInFutureEpoch() || p.needsCheck(image) && !p.checked.Load()
 }
 
 // work repairs and checks one replica, until that is done or the replica is gone.
@@ -146,8 +146,18 @@ func (r *repairer) finish(ctx context.Context, p *Partition) bool {
 // attempt tries each damaged place of a replica once, or checks a replica without known damage. It reports whether that has
 // achieved anything.
 func (r *repairer) attempt(ctx context.Context, p *Partition) (progress bool) {
+	// This comes first, because no other replica's batches fit into a log with a wrong last epoch.
+	if p.endsInFutureEpoch() && r.s.dropFutureEpoch(ctx, p) == nil {
+		r.s.log.Warn("the leader epoch of a log's last batch was damaged; fetching the batch again",
+			"event", "damaged_epoch", "topic", p.topic, "partition", p.index, "offset", p.Log().Bounds().End)
+		return true
+	}
+
 	l := p.Log()
 	damage := l.Damage()
+	if len(damage) == 0 && p.endsInFutureEpoch() {
+		return false // the fetcher reports that it cannot go on
+	}
 	if len(damage) == 0 {
 		err := p.dir().Scrubber().Check(ctx, l)
 
@@ -186,7 +196,8 @@ func (r *repairer) repair(ctx context.Context, p *Partition, d *commitlog.Damage
 
 	// Where a log's last batches were, the leader's log is the truth. What that lacks was never committed.
 	if err != nil && others.leader != nil && l.DamagedEnd() == d {
-		if errors.Is(l.Repair(ctx, d, []commitlog.Source{others.leader}), commitlog.ErrNoCopy) && p.dropDamagedEnd(d, others.epoch) {
+		lacked := errors.Is(l.Repair(ctx, d, []commitlog.Source{others.leader}), commitlog.ErrNoCopy)
+		if lacked && p.dropEnd(d.From, others.epoch, func() bool { return p.Log().DamagedEnd() == d }) {
 			return nil
 		}
 	}
