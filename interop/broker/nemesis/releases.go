@@ -3,11 +3,14 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -171,11 +174,35 @@ func (r *release) rollBack(ctx context.Context, c *cluster, _ *node) error {
 	}
 
 	for _, n := range c.nodes {
-		if err := c.install(ctx, n, r.old); err != nil {
+		if err := c.stopWithEnd(ctx, n); err != nil {
+			return err
+		}
+
+		n.args[0] = r.old
+		if err := n.start(); err != nil {
+			return err
+		}
+		if err := c.awaitInSync(ctx, time.Minute); err != nil {
 			return err
 		}
 	}
 	return errors.Join(checkNothingStarted(ctx, c, r.old, r.wasLow), r.checkLevels(ctx, c), c.checkUnmoved(ctx, before))
+}
+
+// stopWithEnd stops a node of the next release, and fails unless it has noted the end of its metadata log in quorum-state. The old
+// release does not know that field, and a voter does not start if it takes the file for damaged.
+func (c *cluster) stopWithEnd(ctx context.Context, n *node) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	if err := n.stop(ctx); err != nil || len(c.nodes) == 1 { // a sole voter notes no end
+		return err
+	}
+
+	state, err := os.ReadFile(filepath.Join(n.disk.path, "data", "__cluster_metadata-0", "quorum-state"))
+	if err == nil && !bytes.Contains(state, []byte(`"end":`)) {
+		return fmt.Errorf("node %d has noted no end in %s", n.id, state)
+	}
+	return err
 }
 
 // checkNothingStarted returns an error unless the balancer is paused, and restore points are off exactly if they were before.
