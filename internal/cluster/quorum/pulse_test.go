@@ -62,8 +62,30 @@ func TestHeartbeatsWaitForNoDisk(t *testing.T) {
 	n.stop()
 }
 
-func TestAHeartbeatBesideTheLoopRenewsTheSession(t *testing.T) {
+// registration returns the record of an unfenced broker of this release.
+func registration(id int32, epoch int64, dirs ...wire.UUID) *wire.RegisterBrokerRecord {
+	r := &wire.RegisterBrokerRecord{BrokerId: id, BrokerEpoch: epoch, LogDirs: dirs}
+	for _, f := range metadata.SupportedFeatures() {
+		r.Features = append(r.Features, wire.RegisterBrokerRecordBrokerFeature{Name: f.Name, MaxSupportedVersion: f.Max})
+	}
+	return r
+}
+
+func TestAHeartbeatOfAnOlderBrokerGoesToTheController(t *testing.T) {
 	image, _, err := metadata.New("c").Apply([]metadata.Record{&wire.RegisterBrokerRecord{BrokerId: 1, BrokerEpoch: 5}}, 5, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var p pulse
+	p.follow(image)
+	if a := p.answer(&wire.BrokerHeartbeatRequest{BrokerId: 1, BrokerEpoch: 5}, time.Unix(1000, 0)); a != nil || len(p.heard) > 0 {
+		t.Errorf("it gets %+v, and renews the sessions %v", a, p.heard)
+	}
+}
+
+func TestAHeartbeatBesideTheLoopRenewsTheSession(t *testing.T) {
+	image, _, err := metadata.New("c").Apply([]metadata.Record{registration(1, 5)}, 5, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,8 +117,8 @@ func TestAHeartbeatBesideTheLoopRenewsTheSession(t *testing.T) {
 func TestALateHeartbeatKeepsNoReplicaOutOfSync(t *testing.T) {
 	dir, topic := wire.UUID{1, 2, 3}, wire.UUID{4, 5, 6}
 	image, _, err := metadata.New("c").Apply([]metadata.Record{
-		&wire.RegisterBrokerRecord{BrokerId: 1, BrokerEpoch: 5},
-		&wire.RegisterBrokerRecord{BrokerId: 2, BrokerEpoch: 6, LogDirs: []wire.UUID{dir}},
+		registration(1, 5),
+		registration(2, 6, dir),
 		&wire.TopicRecord{Name: "t", TopicId: topic},
 		&wire.PartitionRecord{TopicId: topic, Replicas: []int32{1, 2}, Isr: []int32{1}, Leader: 1},
 	}, 9, 1)
