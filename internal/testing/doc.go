@@ -6,6 +6,7 @@
 //
 //   - testcluster: whole clusters in one process, for tests: disks and network in memory, nodes that are stopped,
 //     killed and started again (cluster.go)
+//   - advertise: lets nodes report other feature levels, so that clients take them for Apache Kafka (advertise.go)
 //   - testclient: connects a test to a broker through client (testclient.go)
 //   - issuer: signs OAuth tokens that the brokers of a test accept (issuer.go)
 //   - sim: whole clusters under faults in virtual time; machines tests the machines alone, history checks what

@@ -21,7 +21,6 @@ import (
 	"github.com/klamm/klamm/internal/kafka/ready"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
-	"github.com/klamm/klamm/internal/testing/advertise"
 )
 
 // patience is how long a command or a start may take on a machine that is busy. Only a failing test takes that long.
@@ -80,14 +79,11 @@ func LoggingBroker(t testing.TB, h slog.Handler, overrides ...string) string {
 	return brokerOn(t, node.OSHost(), h, overrides)
 }
 
-// BrokerWithout is Broker for a node that does not report a feature to its clients.
-func BrokerWithout(t testing.TB, feature string) string {
+// InterceptedBroker is Broker for a test that changes how the node handles requests.
+func InterceptedBroker(t testing.TB, i node.Interceptor) string {
 	t.Helper()
-	levels := new(advertise.Levels)
-	levels.Set(feature, 0)
-
 	host := node.OSHost()
-	host.Interceptor = levels
+	host.Interceptor = i
 	return brokerOn(t, host, slog.DiscardHandler, nil)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/testing/advertise"
 	"github.com/klamm/klamm/internal/testing/testclient"
 )
 
@@ -164,7 +165,9 @@ func TestOffsetsAreKeptOrRefused(t *testing.T) {
 
 func TestOffsetsAreNotKeptWithoutTheFeature(t *testing.T) {
 	t.Parallel()
-	b := brokerAt(t, apptest.BrokerWithout(t, mirroring.Feature))
+	levels := new(advertise.Levels)
+	levels.Set(mirroring.Feature, 0)
+	b := brokerAt(t, apptest.InterceptedBroker(t, levels))
 
 	b.expect(t, app.ExitRefused, "lacks the feature level", line(0, 5, "a"), "topic import t --keep-offsets")
 	if topics, err := b.adm.ListTopics(t.Context()); err != nil || topics.Has("t") {
