@@ -43,8 +43,8 @@ func xxh32(b []byte) uint32 {
 	return h ^ h>>16
 }
 
-// xxhStripesGeneric mixes the whole stripes of b into the lanes.
-func xxhStripesGeneric(lanes *[4]uint32, b []byte) {
+// xxhStripes mixes the whole stripes of b into the lanes.
+func xxhStripes(lanes *[4]uint32, b []byte) {
 	le := binary.LittleEndian
 	v1, v2 := lanes[0], lanes[1]
 	v3, v4 := lanes[2], lanes[3]
