@@ -24,6 +24,17 @@ const (
 // UsesIAM reports whether the client logs in to Amazon MSK with the AWS credentials of its process.
 func (c *Config) UsesIAM() bool { return strings.EqualFold(c.values["sasl.mechanism"], mechanismIAM) }
 
+// MarkDelegated says that the login or the brokers come from a user of a service, and not from the owner of the process. The
+// login then gets no credentials from credential_process or single sign-on. Call it before connecting.
+func (c *Config) MarkDelegated() {
+	if c.chain != nil {
+		c.chain.Delegated = true
+	}
+}
+
+// IsDelegated reports whether [Config.MarkDelegated] restricts the login.
+func (c *Config) IsDelegated() bool { return c.chain != nil && c.chain.Delegated }
+
 // chooseIAM turns a file for IAM through OAUTHBEARER into one for AWS_MSK_IAM. MSK accepts both on the same port. The token of
 // the first is valid for every cluster of its region, while the second signs the name of one broker.
 func (c *Config) chooseIAM(properties map[string]string) {
@@ -35,17 +46,18 @@ func (c *Config) chooseIAM(properties map[string]string) {
 // iam returns the mechanism, which gets current credentials for each login. It takes the options of Java's login module.
 func (c *Config) iam() (sasl.Mechanism, error) {
 	options := c.module.Options
-	env := aws.ProcessEnvironment().With("AWS_PROFILE", options["awsProfileName"]).With("AWS_REGION", options["awsStsRegion"])
-
-	roots, err := env.Roots()
+	settings, err := aws.LoadSettings(options["awsProfileName"])
 	if err != nil {
 		return nil, fmt.Errorf("sasl.mechanism %s: %w", mechanismIAM, err)
 	}
 
-	chain := aws.NewChain(env, cmp.Or(regionOf(c.Brokers), env("AWS_DEFAULT_REGION"), "us-east-1"), roots)
-	if options["awsProfileName"] != "" { // otherwise a mistyped name would log in as somebody else
+	chain := aws.NewChain(regionOf(c.Brokers), settings.Roots())
+	chain.Region = cmp.Or(options["awsStsRegion"], chain.Region)
+	chain.Profile = options["awsProfileName"]
+	if chain.Profile != "" { // otherwise a mistyped name would log in as somebody else
 		chain.Only = aws.Profile
 	}
+	c.chain = chain
 
 	credentials := aws.Provider(chain.Credentials)
 	if key := options["awsRoleAccessKeyId"]; key != "" {

@@ -122,3 +122,27 @@ func TestJavaGetsTheIAMLoginOfAFileForLibrdkafka(t *testing.T) {
 		t.Errorf("got %v, %v", java, err)
 	}
 }
+
+func TestADelegatedLoginRunsNoCommandOfTheProcess(t *testing.T) {
+	config := filepath.Join(isolateAWS(t), "config")
+	t.Setenv("AWS_CONFIG_FILE", config)
+	profile := `[profile admin]
+credential_process = echo '{"Version":1,"AccessKeyId":"admin","SecretAccessKey":"s"}'`
+	if err := os.WriteFile(config, []byte(profile), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	file := iamFile(`awsProfileName="admin"`)
+	if got, err := signedBy(t, file); !strings.HasPrefix(got, "admin/") {
+		t.Errorf("the owner gets %q, %v", got, err)
+	}
+
+	c, err := NewConfig(file, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.MarkDelegated()
+	if _, err := c.chain.Credentials(t.Context()); err == nil || !strings.Contains(err.Error(), "may not use") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/security/aws"
 	"github.com/klamm/klamm/internal/security/jaas"
 )
 
@@ -37,6 +38,7 @@ type Config struct {
 	values  map[string]string            // of the properties that secure evaluates together, by their first name
 	resolve func(string) (string, error) // may be nil
 	module  jaas.Module                  // of sasl.jaas.config
+	chain   *aws.Chain                   // nil unless the mechanism is AWS_MSK_IAM
 	tokens  *tokenCache                  // nil until the mechanism is known to be OAUTHBEARER
 }
 

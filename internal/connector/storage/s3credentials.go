@@ -2,6 +2,7 @@ package storage
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"net/http"
 	"strings"
@@ -61,10 +62,10 @@ func validateCredentials(config connect.Config) error {
 
 // s3Credentials returns the source of a sink's credentials. The store's client also asks for a role, so that its trust store
 // applies.
-func s3Credentials(config connect.Config, env aws.Environment, client *http.Client) (aws.Provider, error) {
-	base, err := ownCredentials(config, env)
-	if err != nil || config.String(keyRole) == "" {
-		return base, err
+func s3Credentials(config connect.Config, roots *x509.CertPool, client *http.Client) aws.Provider {
+	base := ownCredentials(config, roots)
+	if config.String(keyRole) == "" {
+		return base
 	}
 
 	role := aws.Role{
@@ -72,21 +73,19 @@ func s3Credentials(config connect.Config, env aws.Environment, client *http.Clie
 		SessionName: config.String(keySession),
 		ExternalID:  config.String(keyExternal),
 	}
-	viaStoreClient := &aws.Chain{Getenv: env, Remote: client, Region: config.String("s3.region")}
-	return viaStoreClient.Assume(role, base), nil
+	viaStoreClient := aws.NewChain(config.String("s3.region"), roots)
+	viaStoreClient.Remote = client
+	return viaStoreClient.Assume(role, base)
 }
 
 // ownCredentials returns the connector's key, or else the worker's credentials.
-func ownCredentials(config connect.Config, env aws.Environment) (aws.Provider, error) {
+func ownCredentials(config connect.Config, roots *x509.CertPool) aws.Provider {
 	if id := config.String(keyAccessKey); id != "" {
-		return aws.Static(aws.Credentials{AccessKeyID: id, SecretAccessKey: config.String(keySecretKey)}), nil
+		return aws.Static(aws.Credentials{AccessKeyID: id, SecretAccessKey: config.String(keySecretKey)})
 	}
 
-	roots, err := env.Roots()
-	if err != nil {
-		return nil, err
-	}
-	chain := aws.NewChain(env, config.String("s3.region"), roots)
+	chain := aws.NewChain(config.String("s3.region"), roots)
+	chain.Delegated = true
 	if proxy, _ := proxyOf(config); proxy != nil { // validateS3 has checked it
 		chain.Remote = aws.NewHTTPClient(&http.Transport{
 			Proxy:             http.ProxyURL(proxy),
@@ -96,5 +95,5 @@ func ownCredentials(config connect.Config, env aws.Environment) (aws.Provider, e
 	}
 
 	chain.Only, _ = aws.SourceOf(config.String(keyProvider))
-	return chain.Credentials, nil
+	return chain.Credentials
 }

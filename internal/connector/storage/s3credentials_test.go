@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -63,4 +65,18 @@ func TestARoleIsAssumedAndRenewed(t *testing.T) {
 		refused, _ := roleFixture(t, "unknown")
 		wantError(t, refused.sink.Check(t.Context(), refused.env()), "assume the role arn:writer: ask 127.0.0.1:2: AccessDenied")
 	})
+}
+
+func TestASinkRunsNoCommandOfTheWorker(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "config")
+	profile := `[profile admin]
+credential_process = echo '{"Version":1,"AccessKeyId":"admin","SecretAccessKey":"s"}'`
+	if err := os.WriteFile(file, []byte(profile), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("AWS_CONFIG_FILE", file)
+	t.Setenv("AWS_PROFILE", "admin")
+
+	f := newFixture(t, fakeS3URL, keyAccessKey, "", keySecretKey, "", keyProvider, "ProfileCredentialsProvider")
+	wantError(t, f.sink.Check(t.Context(), f.env()), "connectors and mirrors may not use")
 }

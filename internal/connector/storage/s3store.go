@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -89,7 +88,10 @@ type s3Store struct {
 func newS3Transport(env connect.Env) (http.RoundTripper, error) {
 	tlsConfig, err := tlsNames().Config(env)
 	if err == nil && tlsConfig.RootCAs == nil {
-		tlsConfig.RootCAs, err = aws.Environment(os.Getenv).Roots()
+		var settings *aws.Settings
+		if settings, err = aws.LoadSettings(""); err == nil {
+			tlsConfig.RootCAs = settings.Roots()
+		}
 	}
 
 	transport := transportWith(tlsConfig)
@@ -104,11 +106,11 @@ func openS3(env connect.Env, httpClient *http.Client) (store, error) {
 	config := env.Config
 	bucket, region := config.String("s3.bucket.name"), config.String("s3.region")
 	configured, _, _ := strings.Cut(config.String(keyStoreURL), "?") // checkEndpoint allows a query without effect
-	endpoint, _, err := aws.Environment(os.Getenv).StoreEndpoint(configured, region)
+	settings, err := aws.LoadSettings("")
 	if err != nil {
 		return nil, err
 	}
-	credentials, err := s3Credentials(config, os.Getenv, httpClient)
+	endpoint, _, err := settings.StoreEndpoint(configured, region)
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +121,7 @@ func openS3(env connect.Env, httpClient *http.Client) (store, error) {
 		Region:      region,
 		VirtualHost: !config.Bool("s3.path.style.access.enabled"),
 		HTTP:        httpClient,
-		Credentials: credentials,
+		Credentials: s3Credentials(config, settings.Roots(), httpClient),
 		ACL:         config.String("s3.acl.canned"),
 		Encryption:  config.String("s3.ssea.name"),
 		KMSKeyID:    config.String("s3.sse.kms.key.id"),

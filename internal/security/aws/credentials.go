@@ -5,19 +5,14 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"os"
 	"strings"
 	"time"
-)
 
-const (
-	containerEndpoint = "http://169.254.170.2"
-	instanceEndpoint  = "http://169.254.169.254"
+	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
 )
 
 // ErrNoCredentials marks the errors of a [Chain].
@@ -29,11 +24,11 @@ var ErrRole = errors.New("assume the role")
 // Credentials sign requests.
 type Credentials struct {
 	// AccessKeyID names the key.
-	AccessKeyID string `xml:"AccessKeyId"`
+	AccessKeyID string
 	// SecretAccessKey is the key.
 	SecretAccessKey string
 	// SessionToken and Expiration are set if the key is temporary.
-	SessionToken string `json:"Token"`
+	SessionToken string
 	Expiration   time.Time
 }
 
@@ -45,22 +40,22 @@ func Static(c Credentials) Provider {
 	return func(context.Context) (Credentials, error) { return c, nil }
 }
 
-// Chain finds the credentials of the process where AWS's SDK for Java does, in this order: variables, a web identity, the
-// profile, the container's role and the instance's role.
-//
-// The providers of minio-go are not used: they run a profile's credential_process, ignore AWS_EC2_METADATA_DISABLED, and fall
-// back to version 1 of the instance metadata service.
+// Chain finds the credentials of the process with AWS's SDK, in this order: variables, a web identity, the profile, the
+// container's role and the instance's role.
 type Chain struct {
-	// Getenv reads a variable of the environment.
-	Getenv Environment
 	// Remote sends requests to AWS, and Local to this machine's services, which no proxy can reach.
 	Remote, Local *http.Client
-	// Region chooses the token service, unless the environment does.
+	// Region chooses the token service.
 	Region string
 	// TokenService is the URL of the token service. If it is empty, the environment's or AWS's applies.
 	TokenService string
 	// Only leaves out the other sources, unless it is empty.
 	Only Source
+	// Profile names the profile. If it is empty, the environment does.
+	Profile string
+	// Delegated says that somebody other than the owner of the process has asked for the credentials, as in a connector or a
+	// mirror. They must not run the owner's credential_process, or act as the person who has signed in on this machine.
+	Delegated bool
 
 	cache cache
 }
@@ -97,122 +92,100 @@ func SourceOf(class string) (only Source, known bool) {
 	return "", false
 }
 
-// NewChain returns a chain of all sources, which keeps no connection open. roots are the authorities to trust, or nil
-// for the system's.
-func NewChain(env Environment, region string, roots *x509.CertPool) *Chain {
+// NewChain returns a chain of all sources, which keeps no connection open. region applies unless AWS_REGION is set. roots
+// are the authorities to trust, or nil for the system's.
+func NewChain(region string, roots *x509.CertPool) *Chain {
 	local := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}
 	remote := local.Clone()
 	remote.Proxy = http.ProxyFromEnvironment
-	return &Chain{Getenv: env, Remote: NewHTTPClient(remote), Local: NewHTTPClient(local), Region: region}
+	return &Chain{Remote: NewHTTPClient(remote), Local: NewHTTPClient(local), Region: cmp.Or(os.Getenv("AWS_REGION"), region)}
 }
 
 // Credentials returns current credentials. It may be called concurrently.
 func (c *Chain) Credentials(ctx context.Context) (Credentials, error) {
-	found, err := c.cache.get(ctx, func(ctx context.Context) (Credentials, error) { return c.lookUp(ctx, c.Only) })
+	found, err := c.cache.get(ctx, c.lookUp)
 	if err != nil {
 		return found, fmt.Errorf("%w: %w", ErrNoCredentials, err)
 	}
 	return found, nil
 }
 
-func (c *Chain) lookUp(ctx context.Context, only Source) (Credentials, error) {
-	uses := func(s Source) bool { return only == "" || only == s }
-
-	if id := c.Getenv("AWS_ACCESS_KEY_ID"); id != "" && uses(Variables) {
-		return Credentials{AccessKeyID: id, SecretAccessKey: c.Getenv("AWS_SECRET_ACCESS_KEY"), SessionToken: c.Getenv("AWS_SESSION_TOKEN")}, nil
-	}
-	if file := c.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"); file != "" && uses(WebIdentity) {
-		role := Role{ARN: c.Getenv("AWS_ROLE_ARN"), SessionName: c.Getenv("AWS_ROLE_SESSION_NAME")}
-		return c.fromWebIdentity(ctx, role, file)
-	}
-	if uses(Profile) {
-		if found, err := c.fromProfile(ctx); err != nil || found.AccessKeyID != "" {
-			return found, err
-		}
-	}
-	if path := c.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"); path != "" && uses(Container) {
-		return c.fromContainer(ctx, containerEndpoint+path)
-	}
-	if address := c.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI"); address != "" && uses(Container) {
-		return c.fromContainer(ctx, address)
-	}
-
-	if !uses(Instance) {
-		return Credentials{}, fmt.Errorf("there are none from %s", only)
-	}
-	if strings.EqualFold(c.Getenv("AWS_EC2_METADATA_DISABLED"), "true") {
-		return Credentials{}, errors.New("there are none")
-	}
-	return c.fromInstance(ctx)
-}
-
-func (c *Chain) fromContainer(ctx context.Context, address string) (Credentials, error) {
-	token, header := c.Getenv("AWS_CONTAINER_AUTHORIZATION_TOKEN"), http.Header{}
-	if file := c.Getenv("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"); file != "" {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return Credentials{}, err
-		}
-		token = strings.TrimSpace(string(text))
-	}
-	if token != "" {
-		header.Set("Authorization", token)
-	}
-	return c.fetchRole(ctx, address, header)
-}
-
-// fromInstance uses version 2 of the instance metadata service.
-func (c *Chain) fromInstance(ctx context.Context) (Credentials, error) {
-	service := strings.TrimSuffix(cmp.Or(c.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), instanceEndpoint), "/")
-	lifetime := http.Header{"X-Aws-Ec2-Metadata-Token-Ttl-Seconds": {"60"}}
-	token, err := fetch(ctx, c.Local, http.MethodPut, service+"/latest/api/token", lifetime, "")
+// lookUp begins anew each time, so that it sees changed files, and none of the SDK's caches.
+func (c *Chain) lookUp(ctx context.Context) (Credentials, error) {
+	settings, err := LoadSettings(c.Profile)
 	if err != nil {
 		return Credentials{}, err
 	}
-	roles, header := service+"/latest/meta-data/iam/security-credentials/", http.Header{"X-Aws-Ec2-Metadata-Token": {string(token)}}
-	role, err := fetch(ctx, c.Local, http.MethodGet, roles, header, "")
+	source, err := c.choose(settings)
 	if err != nil {
 		return Credentials{}, err
 	}
-	return c.fetchRole(ctx, roles+url.PathEscape(strings.TrimSpace(string(role))), header)
-}
-
-func (c *Chain) fetchRole(ctx context.Context, address string, header http.Header) (found Credentials, err error) {
-	body, err := fetch(ctx, c.Local, http.MethodGet, address, header, "")
-	if err == nil {
-		err = json.Unmarshal(body, &found)
-	}
-	return found, err
-}
-
-// fetch asks a service for credentials. Even a refusal is an outage, because policies and tokens change without a
-// restart.
-func fetch(
-	ctx context.Context, client *http.Client, method, address string, header http.Header, body string,
-) ([]byte, error) {
-	service, err := url.Parse(address)
+	provider, err := sdk{chain: c, settings: settings}.provider(ctx, source)
 	if err != nil {
-		return nil, err
+		return Credentials{}, err
 	}
 
-	data, err := Retry(ctx, func(ctx context.Context) ([]byte, error) {
-		q, err := http.NewRequestWithContext(ctx, method, address, strings.NewReader(body))
-		if err != nil {
-			return nil, err
+	found, err := provider.Retrieve(ctx)
+	return Credentials{
+		AccessKeyID:     found.AccessKeyID,
+		SecretAccessKey: found.SecretAccessKey,
+		SessionToken:    found.SessionToken,
+		Expiration:      found.Expires,
+	}, explain(err)
+}
+
+// choose returns the first source that is set up, even if it is incomplete. The SDK's own chain cannot be limited to one
+// source, and goes on from an incomplete one to the next, which is another identity.
+func (c *Chain) choose(s *Settings) (Source, error) {
+	uses := func(source Source) bool { return c.Only == "" || c.Only == source }
+	isNamed := c.Profile != "" || s.env.SharedConfigProfile != ""
+
+	switch {
+	case uses(Variables) && os.Getenv("AWS_ACCESS_KEY_ID") != "":
+		return Variables, nil
+	case uses(WebIdentity) && s.env.WebIdentityTokenFilePath != "":
+		return WebIdentity, nil
+	case uses(Profile):
+		if found, err := c.checkProfile(s); found || err != nil {
+			return Profile, err
 		}
-		q.Header = header
-		return send(client, q)
-	})
-	if refusal, ok := errors.AsType[*Error](err); ok { // not wrapped, or it would pass for the store's
-		return nil, Outage{Err: fmt.Errorf("ask %s: %v", service.Host, refusal)}
+		if isNamed {
+			return "", s.refuse("has no credentials")
+		}
 	}
-	return data, err
+
+	switch {
+	case uses(Container) && s.env.ContainerCredentialsRelativePath+s.env.ContainerCredentialsEndpoint != "":
+		return Container, nil
+	case !uses(Instance):
+		return "", fmt.Errorf("there are none from %s", c.Only)
+	case s.env.EC2IMDSClientEnableState == imds.ClientDisabled:
+		return "", errors.New("there are none")
+	}
+	return Instance, nil
 }
 
-func send(client *http.Client, q *http.Request) ([]byte, error) {
-	response, err := client.Do(q)
-	if err != nil {
-		return nil, Outage{Err: err}
+// checkProfile reports whether the profile leads to credentials. Its cases are in the order in which the SDK tries them.
+func (c *Chain) checkProfile(s *Settings) (found bool, err error) {
+	if err := checkReadable(s.credentialsFile); err != nil {
+		return false, err
 	}
-	return ReadResponse(response)
+
+	p := &s.profile
+	for p.Source != nil {
+		p = p.Source
+	}
+
+	switch {
+	case p.Credentials.HasKeys() && p.RoleARN == "", p.CredentialSource != "", p.WebIdentityTokenFile != "":
+		return true, nil
+	case p.SSOSessionName+p.SSOStartURL+p.SSOAccountID+p.LoginSession+p.CredentialProcess != "":
+		if c.Delegated {
+			return false, s.refuse("needs credential_process or single sign-on, which connectors and mirrors may not use")
+		}
+		return true, nil
+	case p.RoleARN != "":
+		return false, s.refuse("has role_arn, but no source_profile, web_identity_token_file or credential_source")
+	}
+	return false, nil
 }

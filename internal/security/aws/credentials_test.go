@@ -17,16 +17,17 @@ type responder func(*http.Request) (status int, body string)
 
 func (r responder) RoundTrip(q *http.Request) (*http.Response, error) {
 	status, body := r(q)
-	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body))}, nil
+	header := http.Header{"X-Aws-Ec2-Metadata-Token-Ttl-Seconds": {"60"}}
+	return &http.Response{StatusCode: status, Header: header, Body: io.NopCloser(strings.NewReader(body))}, nil
 }
 
-// newClient returns a client whose requests reach only the responder.
+// newChain sets up the environment, and returns a chain whose requests reach only the responder.
 func newChain(t *testing.T, variables string, services responder) *Chain {
 	home := t.TempDir()
 	for name, text := range map[string]string{
 		"token": "proof\n",
-		"profiles": "\uFEFF[default]\r\naws_access_key_id=file\r\nAWS_SECRET_ACCESS_KEY = s # old\r\n" +
-			"[ other ]\naws_access_key_id=other\naws_secret_access_key=s",
+		"profiles": "[default]\r\naws_access_key_id=file\r\nAWS_SECRET_ACCESS_KEY = s # old\r\n" +
+			"[other]\naws_access_key_id=other\naws_secret_access_key=s",
 	} {
 		if err := os.WriteFile(filepath.Join(home, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -34,22 +35,35 @@ func newChain(t *testing.T, variables string, services responder) *Chain {
 	}
 	env := map[string]string{
 		"HOME":                              home,
+		"USERPROFILE":                       home,
 		"AWS_ENDPOINT_URL_STS":              "http://127.0.0.1:1/sts",
+		"AWS_ENDPOINT_URL_SSO":              "http://127.0.0.1:1",
+		"AWS_ENDPOINT_URL_SSO_OIDC":         "http://127.0.0.1:1",
 		"AWS_EC2_METADATA_SERVICE_ENDPOINT": "http://127.0.0.1:1",
 	}
 	for variable := range strings.FieldsSeq(variables) {
 		name, value, _ := strings.Cut(variable, "=")
 		env[name] = strings.Replace(value, "~", home, 1)
 	}
+
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
+			t.Setenv(name, "")
+		}
+	}
+	for name, value := range env {
+		t.Setenv(name, value)
+	}
+
 	client := &http.Client{Transport: services}
-	return &Chain{Getenv: func(name string) string { return env[name] }, Remote: client, Local: client}
+	return &Chain{Remote: client, Local: client}
 }
 
 func answerAsAWS(q *http.Request) (int, string) {
-	const role = `{"AccessKeyId":"%s","SecretAccessKey":"s","Token":"t","Expiration":"2000-01-01T01:00:00Z"}`
+	const role = `{"Code":"Success","AccessKeyId":"%s","SecretAccessKey":"s","Token":"t","Expiration":"2000-01-01T01:00:00Z"}`
 	const roles = "/iam/security-credentials/"
 	switch session := q.Header.Get("X-Aws-Ec2-Metadata-Token") == "session"; {
-	case q.URL.Path == "/sts" && q.PostFormValue("WebIdentityToken") == "proof" && q.PostFormValue("RoleArn") == "arn":
+	case strings.HasPrefix(q.URL.Path, "/sts") && q.PostFormValue("WebIdentityToken") == "proof" && q.PostFormValue("RoleArn") == "arn":
 		return 200, "<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>web</AccessKeyId>" +
 			"<SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken><Expiration>2000-01-01T01:00:00Z</Expiration>" +
 			"</Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>"
@@ -113,5 +127,27 @@ func TestAChainCanBeLimitedToOneSource(t *testing.T) {
 		if got, err := chain.Credentials(t.Context()); got.AccessKeyID != want || (err != nil) != (want == "") {
 			t.Errorf("%s: got %q (%v)", source, got.AccessKeyID, err)
 		}
+	}
+}
+
+func TestTestsAskOnlyLoopbackForCredentials(t *testing.T) {
+	chain := newChain(t, "AWS_EC2_METADATA_SERVICE_ENDPOINT=http://metadata.invalid", func(q *http.Request) (int, string) {
+		t.Errorf("%s was asked", q.URL)
+		return answerAsAWS(q)
+	})
+	if _, err := chain.Credentials(t.Context()); err == nil || !strings.Contains(err.Error(), "only loopback") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestAnInstanceThatGivesNoTokenIsNotAskedWithout(t *testing.T) {
+	chain := newChain(t, "", func(q *http.Request) (int, string) {
+		if q.Method != http.MethodPut {
+			t.Errorf("%s was asked", q.URL)
+		}
+		return http.StatusForbidden, ""
+	})
+	if _, err := chain.Credentials(t.Context()); !IsTransient(err) {
+		t.Errorf("got %v", err)
 	}
 }

@@ -47,6 +47,7 @@ func (s *source) connect(ctx context.Context) (*client.Client, error) {
 		return nil, err
 	}
 
+	config.MarkDelegated()
 	if s.definition.Client["client.id"] == "" {
 		config.Name = mirrors.ServiceGroup + "-" + s.definition.Name
 	}

@@ -2,6 +2,8 @@ package mirror
 
 import (
 	"encoding/json"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -140,6 +142,31 @@ func TestATeamCanMoveFromMSKWithIAM(t *testing.T) {
 			"sasl.jaas.config=software.amazon.msk.auth.iam.IAMLoginModule required;",
 			"sasl.client.callback.handler.class=software.amazon.msk.auth.iam.IAMClientCallbackHandler")
 		expectNotes(t, notes, "IAM policies, which are not copied")
+	})
+}
+
+func TestAMirrorRunsNoCommandOfItsService(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "config")
+	profile := `[profile admin]
+credential_process = echo '{"Version":1,"AccessKeyId":"admin","SecretAccessKey":"s"}'`
+	if err := os.WriteFile(file, []byte(profile), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("AWS_CONFIG_FILE", file)
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("AWS_REGION", "eu-west-1")
+
+	aloneInBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.vendor = &vendorMock{cluster: "msk", answer: func(request kmsg.Request) kmsg.Response {
+			return acceptLogin(request, "AWS_MSK_IAM", func([]byte) bool { return true })
+		}}
+
+		f.start()
+		d := f.definition("security.protocol=SASL_PLAINTEXT", "sasl.mechanism=AWS_MSK_IAM",
+			`sasl.jaas.config=software.amazon.msk.auth.iam.IAMLoginModule required awsProfileName="admin";`)
+		if _, err := f.store.Create(f.ctx, d); err == nil || !strings.Contains(err.Error(), "connectors and mirrors may not use") {
+			t.Errorf("got %v", err)
+		}
 	})
 }
 

@@ -31,23 +31,24 @@ func (b S3) List(ctx context.Context, prefix string, visit func(Object) bool) er
 	return b.Client.List(ctx, prefix, func(o s3.Listed) bool { return visit(Object(o)) })
 }
 
-func openBucket(o Options, env aws.Environment) (*Remote, error) {
-	endpoint, custom, err := env.StoreEndpoint(o.Endpoint, o.Region)
+func openBucket(o Options) (*Remote, error) {
+	settings, err := aws.LoadSettings("")
 	if err != nil {
 		return nil, err
 	}
-	roots, err := env.Roots()
+	endpoint, custom, err := settings.StoreEndpoint(o.Endpoint, o.Region)
 	if err != nil {
 		return nil, err
 	}
 
+	roots := settings.Roots()
 	client, err := s3.New(s3.Options{
 		Endpoint:     endpoint,
 		Bucket:       o.Bucket,
 		Region:       o.Region,
 		VirtualHost:  o.HostStyle || !o.PathStyle && !custom,
 		HTTP:         NewHTTPClient(o, roots),
-		Credentials:  credentials(o, aws.NewChain(env, o.Region, roots)),
+		Credentials:  credentials(o, aws.NewChain(o.Region, roots)),
 		Encryption:   o.Encryption,
 		KMSKeyID:     o.KMSKeyID,
 		StorageClass: o.StorageClass,

@@ -2,7 +2,6 @@ package objectstore
 
 import (
 	"errors"
-	"os"
 	"strconv"
 	"strings"
 
@@ -63,7 +62,7 @@ func Open(o Options) (Store, error) {
 
 	open := drivers[o.Cloud]
 	if o.Cloud == "" {
-		open = func(o Options) (*Remote, error) { return openBucket(o, os.Getenv) }
+		open = openBucket
 	}
 	if open == nil {
 		return nil, errors.New("this program lacks " + string(o.Cloud))

@@ -43,14 +43,15 @@ func TestARoleWritesEncryptedObjectsToTheEnvironmentsStore(t *testing.T) {
 	defer server.Close()
 
 	bundle := filepath.Join(t.TempDir(), "ca.pem")
-	env := map[string]string{"HOME": t.TempDir(), "AWS_ENDPOINT_URL_S3": server.URL, "AWS_CA_BUNDLE": bundle}
-	getenv := func(name string) string { return env[name] }
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("AWS_ENDPOINT_URL_S3", server.URL)
+	t.Setenv("AWS_CA_BUNDLE", bundle)
 	o, objections := readKeys(keyAccessKey+"=own", keySecretKey+"=s", keyRole+"=arn", keyExternalID+"=x",
 		keyTokenService+"="+server.URL, keySSE+"=aws:kms", keyKMSKey+"=k1")
 	if o == nil || o.TokenService != server.URL {
 		t.Fatal(objections)
 	}
-	if _, err := openBucket(*o, getenv); err == nil || !strings.Contains(err.Error(), "AWS_CA_BUNDLE") {
+	if _, err := openBucket(*o); err == nil || !strings.Contains(err.Error(), "AWS_CA_BUNDLE") {
 		t.Errorf("a missing bundle: %v", err)
 	}
 
@@ -60,8 +61,9 @@ func TestARoleWritesEncryptedObjectsToTheEnvironmentsStore(t *testing.T) {
 	}
 
 	// Whatever breaks, no request may leave this machine.
-	env["AWS_ENDPOINT_URL_STS"], env["AWS_EC2_METADATA_DISABLED"] = "http://127.0.0.1:1", "true"
-	store, err := openBucket(*o, getenv)
+	t.Setenv("AWS_ENDPOINT_URL_STS", "http://127.0.0.1:1")
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	store, err := openBucket(*o)
 	if err != nil || !strings.HasSuffix(store.Name, server.Listener.Addr().String()) {
 		t.Fatalf("opened %v: %v", store, err)
 	}

@@ -174,7 +174,7 @@ func TestTheTokenServiceIsRetriedByTheSamePolicy(t *testing.T) {
 				return 400, "<ErrorResponse><Error><Code>" + code + "</Code></Error></ErrorResponse>"
 			}))
 
-			chain := &aws.Chain{Getenv: func(string) string { return "" }, Remote: tokens, Region: "eu-west-1"}
+			chain := &aws.Chain{Remote: tokens, Region: "eu-west-1", TokenService: "http://127.0.0.1:1"}
 			role := chain.Assume(aws.Role{ARN: "reader"}, aws.Static(aws.Credentials{AccessKeyID: "id", SecretAccessKey: "s"}))
 			err := newClient(t, Options{Credentials: role}, nil).Delete(t.Context(), "k")
 			if asked != want || !aws.IsTransient(err) {

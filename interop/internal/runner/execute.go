@@ -136,6 +136,7 @@ func (r *runner) environment(ctx context.Context, s suite, port int) ([]string, 
 	}
 
 	own := []string{"KLAMM=" + r.klamm, "WORK=" + work, "SEED=" + r.seed, fmt.Sprint("PORT=", port)}
+	own = append(own, "AWS_EC2_METADATA_DISABLED=true") // no suite may get the identity of the machine that runs it
 	return slices.Concat(form, []string{"SKIP=" + skip}, os.Environ(), own), nil
 }
 

@@ -74,6 +74,12 @@ func (c *Connector) Client(kind string, task int) (*client.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	for name := range c.Config.Prefixed(kind + ".override.") {
+		if isSecurity(name) || name == "bootstrap.servers" || name == "metadata.broker.list" {
+			config.MarkDelegated()
+		}
+	}
+
 	config.Name = fmt.Sprintf("connector-%s-%s-%d", kind, c.Name, task)
 	return config, nil
 }

@@ -60,6 +60,20 @@ func TestTheWorkersLoginDoesNotGoToBrokersThatAConnectorNames(t *testing.T) {
 	}
 }
 
+func TestAConnectorThatChoosesItsLoginOrBrokersGetsNoCommandOfTheWorker(t *testing.T) {
+	w := newWorker(t, "producer.security.protocol=SASL_PLAINTEXT", "producer.sasl.mechanism=AWS_MSK_IAM")
+	for line, want := range map[string]bool{
+		"linger.ms=5":                   false,
+		"bootstrap.servers=127.0.0.1:1": true,
+		`sasl.jaas.config=software.amazon.msk.auth.iam.IAMLoginModule required awsProfileName="admin";`: true,
+	} {
+		config, _ := connect.Definition{}.Parse(keysOf([]string{"producer.override." + line}))
+		if got, err := (&Connector{Config: config, Worker: w}).Client("producer", 0); err != nil || got.IsDelegated() != want {
+			t.Errorf("%s: the login is not as expected (%v)", line, err)
+		}
+	}
+}
+
 func TestOverridesNeitherBorrowTheWorkersSecretsNorYieldToThem(t *testing.T) {
 	w := newWorker(t, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "sasl.oauthbearer.client.secret=s",
 		`sasl.jaas.config=PlainLoginModule required username="worker" password="p";`)
