@@ -9,6 +9,10 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/twmb/avro"
+
+	avroschema "github.com/klamm/klamm/internal/data/schema/avro"
 )
 
 // avroType is a type of a schema that is known to be valid, and not to contain itself.
@@ -25,115 +29,112 @@ type avroType struct {
 	properties properties
 }
 
-var primitives = []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"}
-
 const annotationsKey = "arg.properties"
 
-// typeParser reads the types of one schema.
-type typeParser struct {
-	named map[string]*avroType
-	// field is the name of the field that is being read.
-	field string
-	// misplaced names the fields with arg.properties that belong to no type. Java's generator ignores them too.
-	misplaced []string
+// annotation is one arg.properties of a schema.
+type annotation struct {
+	value  any
+	field  string // the innermost one around it
+	isUsed bool
 }
 
-func (p *typeParser) parseType(tree any, namespace string) (*avroType, error) {
+// typeBuilder makes the types of one schema from the library's nodes.
+type typeBuilder struct {
+	named       map[string]*avroType
+	annotations []annotation
+}
+
+// parseTypes returns the root of a schema, which it changes, and the fields with arg.properties that belong to no type.
+// Java's generator ignores those too.
+func parseTypes(tree any) (root *avroType, misplaced []string, err error) {
+	b := typeBuilder{named: map[string]*avroType{}}
+	b.extractAnnotations(tree, "")
+
+	source, _ := json.Marshal(tree) // it was read from JSON
+	parsed, err := avroschema.Parse(string(source), nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	compiled, err := parsed.Compiled()
+	if err != nil {
+		return nil, nil, err
+	}
+
+	root, err = b.build(compiled.Root(), "")
+	for _, a := range b.annotations {
+		if !a.isUsed {
+			misplaced = append(misplaced, a.field)
+		}
+	}
+	return root, misplaced, err
+}
+
+// extractAnnotations replaces each arg.properties with its index, because the library would round the decimals in it to float64.
+func (b *typeBuilder) extractAnnotations(tree any, field string) {
 	switch tree := tree.(type) {
-	case string:
-		if slices.Contains(primitives, tree) {
-			return &avroType{kind: tree}, nil
-		}
-		if t := cmp.Or(p.named[namespace+"."+tree], p.named[tree], p.named["."+tree]); t != nil {
-			return t, nil
-		}
 	case []any:
-		t := &avroType{kind: "union"}
-		return t, p.addChildren(t, tree, namespace)
+		for _, branch := range tree {
+			b.extractAnnotations(branch, field)
+		}
 	case map[string]any:
-		return p.parseObject(tree, namespace)
+		if value, isSet := tree[annotationsKey]; isSet {
+			tree[annotationsKey] = len(b.annotations)
+			b.annotations = append(b.annotations, annotation{value: value, field: field})
+		}
+
+		b.extractAnnotations([]any{tree["type"], tree["items"], tree["values"]}, field)
+		for _, f := range properties(tree).list("fields") {
+			object, _ := f.(map[string]any)
+			b.extractAnnotations(object, properties(object).text("name"))
+		}
 	}
-	return nil, fmt.Errorf("the type %.50v is unknown", tree)
 }
 
-func (p *typeParser) parseObject(object properties, namespace string) (*avroType, error) {
-	if object.has(annotationsKey) && object.object(annotationsKey) == nil {
-		return nil, fmt.Errorf("%s must be an object, and is %s", annotationsKey, object.spell(annotationsKey))
-	}
+func (b *typeBuilder) build(n *avro.SchemaNode, namespace string) (*avroType, error) {
+	t := &avroType{kind: n.Type, logical: n.LogicalType, names: n.Symbols, size: n.Size, precision: n.Precision, scale: n.Scale}
+	children := n.Branches
 
-	t := &avroType{
-		kind:       object.text("type"),
-		name:       object.text("name"),
-		logical:    object.text("logicalType"),
-		size:       object.count("size"),
-		precision:  object.count("precision"),
-		scale:      object.count("scale"),
-		properties: object.object(annotationsKey),
-	}
-
-	if slices.Contains([]string{"record", "enum", "fixed"}, t.kind) {
-		if _, isSet := object["namespace"]; isSet {
-			namespace = object.text("namespace")
-		}
-		if dot := strings.LastIndexByte(t.name, '.'); dot >= 0 {
-			namespace, t.name = t.name[:dot], t.name[dot+1:]
-		}
-		p.named[namespace+"."+t.name] = t
-	}
-
-	var children []any
-	switch t.kind {
-	case "record":
-		return t, p.addFields(t, object.list("fields"), namespace)
-	case "enum":
-		for _, symbol := range object.list("symbols") {
-			t.names = append(t.names, fmt.Sprint(symbol))
-		}
-	case "array":
-		children = []any{object["items"]}
-	case "map":
-		children = []any{object["values"]}
-	case "fixed":
+	switch n.Type {
+	case "null", "boolean", "int", "long", "float", "double", "bytes", "string", "union":
+	case "array", "map":
+		children = []avro.SchemaNode{*cmp.Or(n.Items, n.Values)}
+	case "record", "error", "enum", "fixed":
+		fullName := avroschema.Qualify(n.Name, cmp.Or(n.Namespace, namespace))
+		dot := strings.LastIndexByte(fullName, '.')
+		namespace, t.name = fullName[:max(dot, 0)], fullName[dot+1:]
+		b.named[fullName] = t
 	default:
-		if !slices.Contains(primitives, t.kind) {
-			p.ignoreAnnotations(object)
-			return p.parseType(object["type"], namespace)
+		return cmp.Or(b.named[avroschema.Qualify(n.Type, namespace)], b.named[n.Type]), nil
+	}
+
+	if i, isSet := n.Props[annotationsKey].(int64); isSet {
+		b.annotations[i].isUsed = true
+		holder := properties{annotationsKey: b.annotations[i].value}
+		if t.properties = holder.object(annotationsKey); t.properties == nil {
+			return nil, fmt.Errorf("%s must be an object, and is %s", annotationsKey, holder.spell(annotationsKey))
 		}
 	}
-	return t, p.addChildren(t, children, namespace)
-}
 
-func (p *typeParser) addFields(t *avroType, fields []any, namespace string) error {
-	for _, tree := range fields {
-		field, _ := tree.(map[string]any)
-		p.field = properties(field).text("name")
-		p.ignoreAnnotations(field)
-
-		name := p.field
-		t.names = append(t.names, name)
-		if err := p.addChildren(t, []any{field["type"]}, namespace); err != nil {
-			return fmt.Errorf("field %s: %w", name, err)
-		}
+	if n.Type == "error" {
+		t.kind = "record"
 	}
-	return nil
-}
-
-// ignoreAnnotations notes the arg.properties of an object that defines no type.
-func (p *typeParser) ignoreAnnotations(object properties) {
-	if object.has(annotationsKey) {
-		p.misplaced = append(p.misplaced, p.field)
-	}
-}
-
-func (p *typeParser) addChildren(t *avroType, trees []any, namespace string) error {
-	for _, tree := range trees {
-		child, err := p.parseType(tree, namespace)
+	for _, f := range n.Fields {
+		child, err := b.build(&f.Type, namespace)
 		if err != nil {
-			return err
+			return nil, fmt.Errorf("field %s: %w", f.Name, err)
+		}
+		t.names = append(t.names, f.Name)
+		t.children = append(t.children, child)
+	}
+
+	for i := range children {
+		child, err := b.build(&children[i], namespace)
+		if err != nil {
+			return nil, err
 		}
 		t.children = append(t.children, child)
 	}
-	return nil
+	return t, nil
 }
 
 // describe names the type in an error about an option.

@@ -76,6 +76,12 @@ func TestAnnotationsNarrowTheValuesDown(t *testing.T) {
 		{`{"type":"fixed","name":"d","size":1,"logicalType":"decimal","precision":2}`, `\d\d?`, 70},
 		{typeWith(decimalType, `"options":["10.00",10.5,-3,"1e1","\u0001\u00ff"]`), `10\.00|10\.50|-3\.00|5\.11`, 4},
 		{typeWith(`"fixed","name":"d","size":2,"logicalType":"decimal","precision":4`, `"options":["12",-1]`), `12|-1`, 2},
+		{typeWith(`"bytes","logicalType":"decimal","precision":20,"scale":2`, `"options":[123456789012345678.91]`), `123456789012345678\.91`, 1},
+		{
+			`{"type":"record","name":"a.b","fields":[{"name":"x","type":` + typeWith(`"enum","name":"e","symbols":["A","B"]`, `"options":["B"]`) +
+				`},{"name":"y","type":"e"},{"name":"z","type":"a.e"}]}`,
+			`\{"x":"B","y":"B","z":"B"\}`, 1,
+		},
 		{`{"type":"enum","name":"e","symbols":["A","B"]}`, `"A"|"B"`, 2},
 		{`["null",` + typeWith(`"int"`, `"options":[7]`) + `]`, `null|7`, 2},
 		{typeWith(`"array","items":"boolean"`, `"length":{"min":0,"max":2}`), `\[(true|false)?\]`, 3},

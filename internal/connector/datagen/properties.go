@@ -33,12 +33,6 @@ func (p properties) object(name string) properties {
 	return object
 }
 
-func (p properties) count(name string) int {
-	number, _ := p[name].(json.Number)
-	n, _ := number.Int64()
-	return int(n)
-}
-
 func (p properties) has(name string) bool {
 	_, isSet := p[name]
 	return isSet

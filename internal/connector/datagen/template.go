@@ -107,13 +107,12 @@ func compileTemplate(source string, read readFile) (*template, error) {
 		return nil, errors.New(`the schema must have the type "record"`)
 	}
 
-	parser := typeParser{named: map[string]*avroType{}}
-	root, err := parser.parseType(trees[0], "")
+	root, misplaced, err := parseTypes(trees[0])
 	if err != nil {
 		return nil, err
 	}
 	generate, err := (&compiler{read: read, compiled: map[*avroType]generator{}}).compile(root)
-	return &template{root: generate, decoder: decoder, misplaced: parser.misplaced}, err
+	return &template{root: generate, decoder: decoder, misplaced: misplaced}, err
 }
 
 // generate returns the next value.
