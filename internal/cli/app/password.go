@@ -80,11 +80,11 @@ func Secret(v string) (string, error) {
 	switch kind {
 	case "file":
 		b, err := text.ReadFileBytes(at, text.MaxSecret)
-		if err == nil {
-			b, err = text.Transcode(b)
-		}
 		if err != nil {
 			return "", err
+		}
+		if b, err = text.Transcode(b); err != nil {
+			return "", fmt.Errorf("%s: %w", at, err)
 		}
 		return strings.TrimRight(string(b), "\r\n"), nil
 	case "env":

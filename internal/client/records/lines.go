@@ -5,6 +5,9 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"regexp"
+	"strings"
+	"sync"
 
 	"github.com/klamm/klamm/internal/foundation/text"
 )
@@ -28,7 +31,9 @@ type inputLines struct {
 // next returns the next line, which is valid until the next call.
 func (l *inputLines) next() ([]byte, error) {
 	if l.lines == nil {
-		l.open()
+		if err := l.open(); err != nil {
+			return nil, err
+		}
 	}
 	line, err := l.lines.Next()
 	if err != nil || l.binary {
@@ -74,28 +79,44 @@ func (l *inputLines) Read(p []byte) (n int, err error) {
 }
 
 // open decides whether the input is text.
-func (l *inputLines) open() {
-	in := l.in
-	if !l.binary {
-		head, ahead, rest := peekLine(in)
-		in = rest
-		encoding, mark := text.Detect(head)
-		// PNG, PDF and other binary formats begin with a line of text.
-		l.binary = !startsWithText(head) || encoding == text.UTF8 && bytes.IndexByte(ahead, 0) >= 0
-		if !l.binary && (mark > 0 || encoding != text.UTF8) {
-			l.note("the input is %s text; records get UTF-8 without a byte order mark (--binary keeps all bytes)", encoding)
-			in = text.NewReader(in)
-		}
+func (l *inputLines) open() error {
+	if l.binary {
+		l.lines = text.NewByteLines(l.in, MaxRecord)
+		return nil
 	}
+
+	head, ahead, in := peekLine(l.in)
 	l.lines = text.NewByteLines(in, MaxRecord)
+	if wideText().Match(append(head, ahead[:min(len(ahead), 8)]...)) {
+		return errors.New("the input looks like UTF-32, or UTF-16 without a byte order mark; " +
+			"save it as UTF-8, or use --binary to keep all bytes")
+	}
+
+	// PNG, PDF and other binary formats begin with a line of text.
+	l.binary = !startsWithText(head) || !text.IsUTF16(head) && bytes.IndexByte(ahead, 0) >= 0
+	switch {
+	case l.binary:
+		l.note("the input is not text, so lines end at LF and keep all other bytes (--binary says so)")
+	case text.IsUTF16(head), bytes.HasPrefix(head, []byte("\ufeff")):
+		l.note("the input has a byte order mark; records get UTF-8 without it (--binary keeps all bytes)")
+		l.lines = text.NewByteLines(text.NewReader(in), MaxRecord)
+	}
+	return nil
 }
+
+// wideText matches the start of text that would otherwise pass for binary data: two characters of ASCII in UTF-16 or UTF-32,
+// after the mark of UTF-32 if there is one. A byte that is not UTF-8 matches U+FFFD.
+var wideText = sync.OnceValue(func() *regexp.Regexp {
+	const pattern = `^((C\0){2}|(\0C){2}|(C\0{3}){2}|(\0{3}C){2}|\x{fffd}{2}\0\0C\0{3}|\0\0\x{fffd}{2}\0{3}C)`
+	return regexp.MustCompile(strings.ReplaceAll(pattern, "C", `[\t\n\r -~]`))
+})
 
 // peekLine returns the start of r up to its first LF, what has already arrived after it, and a reader that still has all of r. ahead is
 // valid until that reader is used.
 func peekLine(r io.Reader) (head, ahead []byte, all io.Reader) {
 	in := bufio.NewReaderSize(r, sniffBytes)
 	head, err := in.ReadSlice('\n')
-	if encoding, _ := text.Detect(head); err == nil && (encoding == text.UTF16LE || len(head) == 3 && head[1] == 0) {
+	if err == nil && text.IsUTF16(head) && len(head)%2 == 1 {
 		head = bytes.Clone(head)
 		if c, err := in.ReadByte(); err == nil { // the other half of LF
 			head = append(head, c)
@@ -111,7 +132,6 @@ func peekLine(r io.Reader) (head, ahead []byte, all io.Reader) {
 // startsWithText reports whether head, which may end anywhere, has no control characters except white space. UTF-16 must
 // also contain some ASCII, because almost any bytes are valid UTF-16.
 func startsWithText(head []byte) bool {
-	encoding, _ := text.Detect(head)
 	decoded, _ := io.ReadAll(text.NewReader(bytes.NewReader(head)))
 	ascii := false
 	for _, c := range decoded {
@@ -120,8 +140,5 @@ func startsWithText(head []byte) bool {
 		}
 		ascii = ascii || c < 0x7f
 	}
-	if encoding == text.UTF8 {
-		return true
-	}
-	return ascii && (len(head) == sniffBytes || len(head)%2 == 0)
+	return !text.IsUTF16(head) || ascii && len(head)%2 == 0
 }

@@ -41,8 +41,8 @@ func (d *Decoder) readJSON(data []byte, m *message) (any, error) {
 }
 
 func (d *Decoder) toUTF8(data []byte) ([]byte, error) {
-	if encoding, mark := text.Detect(data); encoding == text.UTF8 && utf8.Valid(data) {
-		return data[mark:], nil
+	if utf8.Valid(data) {
+		return bytes.TrimPrefix(data, []byte("\ufeff")), nil
 	}
 	if err := d.hold(transcodedCopies * len(data)); err != nil {
 		return nil, err

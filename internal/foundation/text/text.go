@@ -1,5 +1,5 @@
-// Package text reads text as people and their programs save it: with or without a byte order mark, in UTF-8 or UTF-16,
-// and with LF, CRLF or CR line endings. Callers get UTF-8 and LF, or an error that names the line and the cause. Every
+// Package text reads text as people and their programs save it: in UTF-8 with or without a byte order mark, in UTF-16 with
+// one, and with LF, CRLF or CR line endings. Callers get UTF-8 and LF, or an error that names the line and the cause. Every
 // function that reads has a limit, and stops reading when the input exceeds it.
 package text
 
@@ -131,13 +131,17 @@ func decode(b []byte, keepsEnding func(line []byte) bool) (string, error) {
 	}
 }
 
-// Transcode removes a byte order mark, and converts UTF-16 to UTF-8. It leaves line endings and all other bytes alone, for
-// formats that have their own rules for them, such as Java's properties in Latin-1. The result may be a part of b.
-func Transcode(b []byte) ([]byte, error) {
-	if encoding, mark := Detect(b); encoding == UTF8 {
-		return b[mark:], nil
+// Transcode does to b what NewReader does, for formats that have their own rules for line endings and other bytes, such as
+// Java's properties in Latin-1. A zero byte causes a *LineError. The result may be a part of b.
+func Transcode(b []byte) (out []byte, err error) {
+	out = bytes.TrimPrefix(b, []byte(byteOrderMark))
+	if IsUTF16(b) {
+		out, err = io.ReadAll(NewReader(bytes.NewReader(b)))
 	}
-	out, err := io.ReadAll(NewReader(bytes.NewReader(b)))
+
+	if zero := bytes.IndexByte(out, 0); zero >= 0 {
+		out, err = out[:zero], errZeroByte
+	}
 	if err != nil {
 		return nil, &LineError{bytes.Count(out, []byte{'\n'}) + 1, err}
 	}

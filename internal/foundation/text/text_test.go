@@ -24,32 +24,46 @@ func encodeUTF16(s string, order binary.AppendByteOrder) []byte {
 }
 
 func TestEveryWayToSaveATextGivesTheSameText(t *testing.T) {
-	const clean = "a=größe\n\nb=日本 🙂\n"
+	const clean = "a=größe\n\nb=日本 🙂 \ufffd\ufdff\n"
 	for _, ending := range []string{"\n", "\r\n", "\r"} {
-		for _, mark := range []string{"", byteOrderMark} {
-			s := mark + strings.ReplaceAll(clean, "\n", ending)
-			for _, b := range [][]byte{[]byte(s), encodeUTF16(s, binary.LittleEndian), encodeUTF16(s, binary.BigEndian)} {
-				if got, err := Decode(b); got != clean || err != nil {
-					t.Errorf("Decode(%q) = %q, %v", b, got, err)
-				}
-				if got, err := Transcode(b); string(got) != s[len(mark):] || err != nil {
-					t.Errorf("Transcode(%q) = %q, %v", b, got, err)
-				}
+		s := strings.ReplaceAll(clean, "\n", ending)
+		marked := byteOrderMark + s
+		for _, b := range [][]byte{
+			[]byte(s), []byte(marked), encodeUTF16(marked, binary.LittleEndian), encodeUTF16(marked, binary.BigEndian),
+		} {
+			if got, err := Decode(b); got != clean || err != nil {
+				t.Errorf("Decode(%q) = %q, %v", b, got, err)
+			}
+			if got, err := Transcode(b); string(got) != s || err != nil {
+				t.Errorf("Transcode(%q) = %q, %v", b, got, err)
+			}
+			if got, err := io.ReadAll(NewReader(iotest.OneByteReader(bytes.NewReader(b)))); string(got) != s || err != nil {
+				t.Errorf("%q byte by byte: %q, %v", b, got, err)
 			}
 		}
 	}
 }
 
 func TestBytesThatAreNotTextAreNamedByLine(t *testing.T) {
+	const latin1 = "a\r\ngr\xfc\xdfe"
+	long := string(encodeUTF16(byteOrderMark+strings.Repeat("日🙂\ufffd\n", 3000), binary.BigEndian))
+
 	for in, want := range map[string]string{
-		"a\r\ngr\xfc\xdfe":              "line 2: byte 0xfc in column 3 is not UTF-8",
+		latin1:                          "line 2: byte 0xfc in column 3 is not UTF-8",
 		"abc\n\n\x00":                   "line 3: a zero byte",
-		"\xff\xfea\x00\n\x00b":          "line 2: the text is UTF-16 and ends within a character",
-		"\xff\xfe\x00\xd8a\x00":         "line 1: the text is UTF-16 with half",
-		"\xff\xfe\x00\x00a\x00\x00\x00": "line 1: the text is UTF-32",
+		"a\x00b\x00":                    "line 1: a zero byte is not text (is it UTF-32, or UTF-16 without a byte order mark?)",
+		"\x00a\x00b":                    "line 1: a zero byte",
+		"\xff\xfe\x00\x00a\x00\x00\x00": "line 1: a zero byte",
+		"\x00\x00\xfe\xff\x00\x00\x00a": "line 1: a zero byte",
+		"\xff\xfea\x00\n\x00b":          "line 2: the text is UTF-16 with an incomplete character",
+		"\xff\xfe\x00\xd8a\x00":         "line 1: the text is UTF-16 with an incomplete character",
+		long + "\xdc\x00\xdc\x00":       "line 3001: the text is UTF-16 with an incomplete character",
 	} {
 		if _, err := Decode([]byte(in)); !errors.Is(err, ErrEncoding) || !strings.HasPrefix(err.Error(), want) {
-			t.Errorf("Decode(%q): %v, want %s", in, err, want)
+			t.Errorf("Decode(%.40q): %v, want %s", in, err, want)
+		}
+		if _, err := Transcode([]byte(in)); in != latin1 && (err == nil || !strings.HasPrefix(err.Error(), want)) {
+			t.Errorf("Transcode(%.40q): %v, want %s", in, err, want)
 		}
 	}
 }
