@@ -71,7 +71,7 @@ func (r *poolRun) create(query string) *pooledView {
 		StepBytes: oneOf(o.Rand, 1, 300, 1<<20),
 		Decoders:  &r.decoders,
 	})
-	v.options.Changelog, v.options.Index = q.PooledChangelog(), new(materialize.Index)
+	v.options.Changelog, v.options.Index = q.ViewChangelog(), new(materialize.Index)
 	for _, below := range r.views {
 		if slices.Contains(v.options.Inputs, below.result.Topic) {
 			v.options.Below = append(v.options.Below, below.result.Topic)

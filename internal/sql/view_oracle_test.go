@@ -85,6 +85,7 @@ func newViewRunWith(t *testing.T, random *rand.Rand, with, query string, stateme
 		result:    partition{Topic: r.plan.Sink.Topic},
 		capacity:  oneOf(random, 3, 20, 1000),
 		committed: map[string][]byte{},
+		offsets:   map[partition]materialize.Offset{},
 		onCommit:  r.checkCommit,
 	}
 	return r
@@ -93,6 +94,7 @@ func newViewRunWith(t *testing.T, random *rand.Rand, with, query string, stateme
 // usePlan sets the plan of the next run.
 func (r *viewRun) usePlan(p *plan.Plan) {
 	r.plan, r.options = p, exec.View(r.Context(), p, r.env)
+	r.options.Changelog = "v-changelog"
 }
 
 func oneOf[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
@@ -219,6 +221,7 @@ func (r *viewRun) stateKeys() []string {
 
 func (r *viewRun) dropState() {
 	r.committed = map[string][]byte{}
+	clear(r.offsets)
 	r.checked, r.progress = materialize.Progress{}, materialize.Progress{}
 }
 
@@ -315,7 +318,9 @@ func TestARandomViewEqualsItsQueryAtEveryCommit(t *testing.T) {
 
 			random := rand.New(rand.NewPCG(seed, 0))
 			g := &sqltest.NestedQueries{Rand: random, Relations: relations}
-			newViewRun(t, random, g.Next()).exercise()
+			r := newViewRun(t, random, g.Next())
+			r.options.OwnGroup = seed%5 == 4
+			r.exercise()
 		})
 	}
 }

@@ -2,6 +2,7 @@ package sql_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -105,6 +106,8 @@ type memoryHost struct {
 	committed, changed map[string][]byte
 	sorted             []string // all keys that were ever set
 	sent               []kgo.Record
+	member             materialize.Member
+	offsets            map[partition]materialize.Offset
 	progress           materialize.Progress
 	// work counts the entries that were read and written.
 	work int
@@ -112,15 +115,65 @@ type memoryHost struct {
 
 // run starts the view again after each crash.
 func (h *memoryHost) run(o materialize.Options) error {
+	h.member = o.Member()
 	for {
 		h.changed, h.sent = map[string][]byte{}, nil
-		switch err := materialize.Run(h, o); {
+		switch err := h.runOnce(o); {
 		case errors.Is(err, errIdle):
 			return nil
 		case !errors.Is(err, errCrash):
 			return err
 		}
 	}
+}
+
+// runOnce runs the view as a server does: in a pool, which it catches up with first unless it has the pool's last cut.
+func (h *memoryHost) runOnce(o materialize.Options) error {
+	isBehind := len(h.offsets) == 0 || h.groupProgress().IsBehind
+
+	v, err := materialize.Start(h, o)
+	if err != nil {
+		return err
+	}
+	defer v.Close()
+
+	if isBehind {
+		if err := v.CatchUp(); err != nil {
+			return err
+		}
+	}
+
+	pool := materialize.NewPool(poolOfOne{h})
+	defer pool.Close()
+
+	pool.Add(v)
+	for {
+		if err := cmp.Or(pool.Advance(), v.Failure()); err != nil {
+			return err
+		}
+		if err := cmp.Or(pool.Await(), v.Failure()); err != nil {
+			return err
+		}
+	}
+}
+
+func (h *memoryHost) groupProgress() materialize.Progress {
+	return h.member.Progress(slices.Collect(maps.Values(h.offsets)))
+}
+
+// poolOfOne is the materialize.PoolHost of a memoryHost's view.
+type poolOfOne struct{ *memoryHost }
+
+func (p poolOfOne) HasChanges() bool                             { return false }
+func (p poolOfOne) Ends([]string) (map[partition]int64, error)   { return p.memoryHost.Ends() }
+func (p poolOfOne) Starts([]string) (map[partition]int64, error) { return nil, nil }
+
+func (p poolOfOne) Commit(_ []materialize.Host, offsets []materialize.Offset) error {
+	return p.memoryHost.Commit(offsets)
+}
+
+func (p poolOfOne) Snapshot() materialize.Snapshot {
+	return memorySnapshot{p.member.Changelog: maps.Clone(p.committed)}
 }
 
 func (h *memoryHost) Get(key []byte) []byte {
@@ -214,7 +267,11 @@ func (h *memoryHost) Commit(offsets []materialize.Offset) error {
 	}
 
 	sent := h.apply()
-	h.progress = materialize.ProgressOf(offsets)
+	for _, o := range offsets {
+		h.offsets[o.Partition] = o
+	}
+
+	h.progress = h.groupProgress()
 	h.onCommit(sent)
 	return h.mayCrash()
 }
@@ -243,10 +300,6 @@ func (h *memoryHost) apply() (sent []kgo.Record) {
 
 	sent, h.changed, h.sent = h.sent, map[string][]byte{}, nil
 	return sent
-}
-
-func (h *memoryHost) Snapshot() materialize.Snapshot {
-	return memorySnapshot{"": maps.Clone(h.committed)}
 }
 
 // memorySnapshot has the entries of each store.

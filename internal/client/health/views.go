@@ -40,9 +40,11 @@ func viewState(ctx context.Context, cl *client.Client, stored reports.Stored) (Q
 		return query.Summary(), err
 	}
 
-	member := materialize.Member{Result: stored.Writes[0], Inputs: stored.Reads}
-	if isPooled := stored.Groups[0]+"-" != stored.OwnsPrefix; isPooled {
-		member.Changelog = stored.OwnsPrefix + "view-changelog"
+	member := materialize.Member{
+		Changelog: stored.OwnsPrefix + "view-changelog",
+		Result:    stored.Writes[0],
+		Inputs:    stored.Reads,
+		OwnGroup:  stored.Groups[0]+"-" == stored.OwnsPrefix,
 	}
 	progress := member.Progress(offsets)
 

@@ -29,7 +29,7 @@ func (p *Pool) cut() {
 		p.dropFailed()
 	}
 
-	committing := slices.DeleteFunc(slices.Clone(p.views), func(v *View) bool { return !v.commits })
+	committing := slices.DeleteFunc(slices.Clone(p.views), func(v *View) bool { return !v.outcome.commits() })
 	if len(committing) == 0 {
 		return
 	}
@@ -44,18 +44,18 @@ func (p *Pool) cut() {
 	})
 	p.dropFailed()
 
-	if p.mode != apart {
+	if !p.isApart {
 		p.publishIndexes()
 	}
 }
 
 // step completes the result of a view, unless it has nothing new, and decides what the transaction has of it.
 func (p *Pool) step(v *View) error {
-	v.commits, v.publishes = false, false
+	v.outcome = unchanged
 
 	// A result from old rows of one input and new rows of another would be one that the inputs never had.
-	v.isHeld = v.Stall() != "" || slices.ContainsFunc(v.below, func(below *View) bool { return below.isHeld || below.Errors > 0 })
-	if v.isHeld {
+	hasNoResult := func(below *View) bool { return below.outcome.isHeld() || below.Errors > 0 }
+	if v.Stall() != "" || slices.ContainsFunc(v.below, hasNoResult) {
 		return v.hold()
 	}
 	if !v.needsCut() {
@@ -75,17 +75,21 @@ func (p *Pool) step(v *View) error {
 	}
 
 	// A view gets its cuts from its pool. Only a large first result is written before, unseen, because it would delay the others.
-	if p.mode == apart && (v.Ready || !v.Result.Pending || len(v.o.Below) > 0) {
+	if p.isApart && (v.Ready || !v.Result.Pending || len(v.o.Below) > 0) {
 		return nil
 	}
 
 	v.Time, v.Faults = v.Clock, faults
 	v.SourceTime, v.cutBound = v.sourceTime(), v.state.bound
 	v.Snapshots = v.state.bound.Snapshots(v.o.Inputs)
-	v.Hidden = p.mode == apart
-	v.commits, v.publishes = true, v.Errors == 0 && !v.o.Withholds
+	v.Hidden = p.isApart
 
-	if v.Result.Pending || !v.publishes {
+	v.outcome = published
+	if v.Errors > 0 || v.o.Withholds {
+		v.outcome = stored
+	}
+
+	if v.Result.Pending || v.outcome == stored {
 		v.result.store()
 	}
 	return nil
@@ -93,7 +97,7 @@ func (p *Pool) step(v *View) error {
 
 // hold prepares a checkpoint in place of a cut.
 func (v *View) hold() error {
-	v.isDue = true
+	v.isDue, v.outcome = true, held
 	if !v.hasUnsavedInput() {
 		return nil
 	}
@@ -102,14 +106,14 @@ func (v *View) hold() error {
 	}
 
 	v.result.store()
-	v.commits = true
+	v.outcome = heldAtCheckpoint
 	return nil
 }
 
 // passChanges gives the views above one the records that it is about to send.
 func (p *Pool) passChanges(v *View, now time.Time) {
 	f := p.feeds[v.result.topic.Partition]
-	if f == nil || f.writer != v || !v.publishes {
+	if f == nil || f.writer != v || v.outcome != published {
 		return
 	}
 
@@ -151,7 +155,7 @@ func (p *Pool) passChanges(v *View, now time.Time) {
 func (p *Pool) send(views []*View, now time.Time) {
 	sent := make([]sentRecords, len(views))
 	for i, v := range views {
-		if v.publishes {
+		if v.outcome == published {
 			sent[i] = v.result.publish(now)
 		}
 	}
@@ -177,11 +181,11 @@ func (p *Pool) commit(views []*View) {
 	offsets := map[Partition]Offset{}
 
 	for _, v := range views {
-		if !v.isHeld {
+		if !v.outcome.isHeld() {
 			v.isDue, v.lastCut = false, p.host.Now()
 			for _, in := range v.inputs {
 				in.current.Cut = in.reached()
-				if p.mode == shared {
+				if !p.isApart {
 					offsets[in.Partition] = p.cutOffset(in)
 				}
 			}
@@ -212,7 +216,7 @@ func (p *Pool) cutOffset(in *input) Offset {
 func (p *Pool) publishIndexes() {
 	current := map[*Index]indexed{}
 	for _, v := range p.views {
-		if v.o.Index != nil && v.Ready && v.Errors == 0 && !v.isHeld && !v.o.Withholds {
+		if v.o.Index != nil && v.Ready && v.Errors == 0 && !v.outcome.isHeld() && !v.o.Withholds {
 			current[v.o.Index] = indexed{store: v.o.Changelog, written: v.Written}
 		}
 	}

@@ -40,11 +40,11 @@ type Options struct {
 	Index *Index
 	// Server is the URL at which other processes can read that index, or empty.
 	Server string
-	// Placement says whether this process should run a view that has a group of its own. It may be nil.
-	Placement func() Placement
 
-	// Changelog is the topic with the state of a view in a pool. It is empty for a view that has a group of its own.
+	// Changelog is the topic with the view's state.
 	Changelog string
+	// OwnGroup is Member.OwnGroup.
+	OwnGroup bool
 	// Below are the inputs that other views of its pool write.
 	Below []string
 }
@@ -63,17 +63,7 @@ const (
 
 // Member returns the names of the view in the offsets of its group.
 func (o *Options) Member() Member {
-	return Member{Changelog: o.Changelog, Result: o.Result, Inputs: o.Inputs}
-}
-
-// Topics returns the topics for which offsets are committed. The group can only fence a transaction that has an offset, so
-// a view without inputs commits one for its result.
-func (o *Options) Topics() []string {
-	if len(o.Inputs) == 0 {
-		return []string{o.Result}
-	}
-
-	return o.Inputs
+	return Member{Changelog: o.Changelog, Result: o.Result, Inputs: o.Inputs, OwnGroup: o.OwnGroup}
 }
 
 // Program computes a result. It must pass on the panics of its State. After an error, only Close is called.
@@ -136,8 +126,6 @@ type Host interface {
 	Commit([]Offset) error
 	// Report commits only offsets.
 	Report([]Offset) error
-	// Snapshot returns what the store has committed.
-	Snapshot() Snapshot
 }
 
 // Store has ordered keys, and no empty values. It copies its arguments.

@@ -46,25 +46,14 @@ type PoolHost interface {
 	Snapshot() Snapshot
 }
 
-// mode says what a Pool is for.
-type mode int
-
-const (
-	// shared steps views that come and go.
-	shared mode = iota
-	// sole steps a view that has a group of its own.
-	sole
-	// apart lets a view catch up with a shared pool.
-	apart
-)
-
 // Pool steps views to the same cuts. It reads each input once, passes the changes of a view to those that read it, and
 // commits the results of all in one transaction. One goroutine may use it.
 //
 // Each view has its own Host, and commits its checkpoints by itself. Those hosts must allow that from several goroutines at once.
 type Pool struct {
 	host PoolHost
-	mode mode
+	// isApart says that the pool only lets one view catch up with another pool, which gives it its cuts.
+	isApart bool
 
 	// views has each view after those that it reads.
 	views []*View
@@ -78,29 +67,56 @@ type Pool struct {
 }
 
 // role is what a pool knows about a view.
+//
+// Each cut begins with the views' steps, which set their outcomes, and ends with one commit. isDue and isFed are reasons for a
+// step to cut. Either can be set while the outcome is still that of the previous cut. After the commit:
+//
+//	outcome             isDue   isFed
+//	unchanged           false   false    either would have caused a cut; in a pool apart, they wait for the real pool
+//	held                true    false    the cut is made up for later
+//	heldAtCheckpoint    true    false
+//	stored, published   false   false
 type role struct {
 	// below has the views of the pool that it reads. depth is the length of the longest chain of those.
 	below []*View
 	depth int
 
-	// isDue says that its topic has records to correct.
+	// isDue says that it needs a cut even without new input: its topic has records to correct, or it has been held.
 	isDue bool
-	// isFed says that it has taken changes which a view below it has not committed yet.
+	// isFed says that it has taken changes which a view below it has not committed yet. Until the pool's commit, it must not
+	// write a checkpoint of its own, because those changes may never reach their topic.
 	isFed bool
-	// isHeld says that it got no cut the last time, because it was not ready or a view below it had no result.
-	isHeld bool
-	// commits says that it is part of the transaction of the current cut, and publishes that its result is too.
-	commits, publishes bool
+
+	outcome outcome
 }
 
-// NewPool returns a pool without views. The caller must close it.
-func NewPool(h PoolHost) *Pool { return newPool(h, shared) }
+// outcome is what a view's last step has decided about its part in the pool's transaction.
+type outcome int
 
-func newPool(h PoolHost, m mode) *Pool { return &Pool{host: h, mode: m, feeds: map[Partition]*feed{}} }
+const (
+	// unchanged: it needs no cut, and is not part of the transaction.
+	unchanged outcome = iota
+	// held: it may not have the cut, because an input is not ready or a view below it has no result. It has read nothing
+	// since its last checkpoint, and is not part of the transaction.
+	held
+	// heldAtCheckpoint is held for a view that has read something. The transaction has its state, with its previous cut.
+	heldAtCheckpoint
+	// stored: the transaction has its state with the new cut, but not its result, which has errors or is withheld.
+	stored
+	// published: the transaction has its state with the new cut, and the changes of its result.
+	published
+)
+
+func (o outcome) isHeld() bool  { return o == held || o == heldAtCheckpoint }
+func (o outcome) commits() bool { return o != unchanged && o != held }
+
+// NewPool returns a pool without views. The caller must close it.
+func NewPool(h PoolHost) *Pool { return &Pool{host: h, feeds: map[Partition]*feed{}} }
 
 // CatchUp reads the backlog of a view that is in no pool, so that it can join one without delaying the others.
 func (v *View) CatchUp() error {
-	p := newPool(soleHost{v}, apart)
+	p := NewPool(apartHost{v})
+	p.isApart = true
 	defer p.Close()
 
 	p.Add(v)
@@ -220,11 +236,8 @@ func (p *Pool) nextPause() (pause time.Duration, stall error) {
 			pause = min(pause, v.o.Interval)
 		}
 
-		if reason := v.Stall(); reason != "" {
+		if v.Stall() != "" {
 			pause = min(pause, unreadyInterval)
-			if p.mode == sole {
-				stall = cmp.Or(stall, errors.New(reason))
-			}
 		}
 	}
 
@@ -367,7 +380,7 @@ func (p *Pool) try(v *View, f func(*View) error) {
 		return
 	}
 
-	if p.mode == shared {
+	if !p.isApart {
 		defer func() {
 			switch cause := recover().(type) {
 			case nil:

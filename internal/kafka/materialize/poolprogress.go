@@ -23,13 +23,27 @@ const (
 
 // Member names a view in the offsets of its group.
 type Member struct {
-	// Changelog is empty unless the view is in a pool.
 	Changelog, Result string
 	Inputs            []string
+	// OwnGroup says that the view's record names no pool. It is then a pool of one, as upgrade.go describes.
+	OwnGroup bool
+}
+
+// StatusPartition returns the partition whose offset has the view's status.
+func (m Member) StatusPartition() Partition {
+	if m.OwnGroup {
+		return Partition{Topic: m.OwnGroupTopics()[0]}
+	}
+
+	return Partition{Topic: m.Changelog}
 }
 
 // HadState reports whether the offsets of a pool say that the view has committed to its changelog.
 func (m Member) HadState(offsets []Offset) bool {
+	if m.OwnGroup {
+		return hadStateInOwnGroup(offsets)
+	}
+
 	return slices.ContainsFunc(offsets, func(o Offset) bool {
 		return o.Topic == m.Result && slices.ContainsFunc(o.Entries, func(e taskmeta.Entry) bool {
 			changelog, ok := strings.CutPrefix(e.Name, statePrefix)
@@ -45,7 +59,7 @@ func LostChangelog(topic, how string) error {
 
 // Progress interprets the offsets of the view's group.
 func (m Member) Progress(offsets []Offset) Progress {
-	if m.Changelog == "" {
+	if m.OwnGroup {
 		return ProgressOf(offsets)
 	}
 
@@ -86,7 +100,7 @@ func (v *View) pooledOffsets(status Status) []Offset {
 	offsets := []Offset{{Partition: Partition{Topic: v.o.Changelog}, Entries: entries}}
 
 	// The offset of the result has to be committed now and then, or it would expire.
-	needsNote := v.publishes && v.Written != v.notedWritten || v.Now().Sub(v.lastStateNote).Abs() >= HeartbeatInterval
+	needsNote := v.outcome == published && v.Written != v.notedWritten || v.Now().Sub(v.lastStateNote).Abs() >= HeartbeatInterval
 	if needsNote && !v.o.Withholds {
 		v.lastStateNote, v.notedWritten = v.Now(), v.Written
 		offsets = append(offsets, v.resultOffset())

@@ -22,6 +22,8 @@ type Roster struct {
 	Placement func() Placement
 	// Members returns all views of the pool, also the paused ones.
 	Members func() []Member
+	// Only is set if the pool is a view with Member.OwnGroup.
+	Only *Member
 
 	mu       sync.Mutex // guards what follows, and the entries
 	entries  map[string]*Entry

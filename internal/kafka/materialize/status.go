@@ -108,7 +108,7 @@ type Progress struct {
 	Status
 	// Read has the offsets that the state covers, and Cut the offsets of the last cut.
 	Read, Cut map[Partition]int64
-	// A view in a pool has only the sum of Read. IsBehind says that its last cut is not its pool's, and then it has no Cut.
+	// Without OwnGroup, a view has only the sum of Read. IsBehind says that its last cut is not its pool's, and then it has no Cut.
 	ReadSum  int64
 	IsBehind bool
 }

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/klamm/klamm/internal/protocol/taskmeta"
 )
 
 const (
@@ -45,26 +43,6 @@ type View struct {
 	cutBound Bound
 
 	role
-}
-
-// Run keeps a result up to date, as a pool of one, until something fails. The status gets an error that is not the host's.
-func Run(h Host, o Options) (err error) {
-	v, err := Start(h, o)
-	if err != nil {
-		return err
-	}
-	defer v.Close()
-
-	p := newPool(soleHost{v}, sole)
-	defer p.Close()
-
-	for p.Add(v); err == nil && v.failure == nil; {
-		if err = p.Advance(); err == nil && v.failure == nil {
-			err = p.Await()
-		}
-	}
-
-	return cmp.Or(err, v.failure)
 }
 
 // Start checks the state of a view, and takes it back to its last checkpoint. The caller must close the view.
@@ -165,11 +143,9 @@ func (v *View) start() error {
 	v.Result.Markers = 0 // the topic may have lost just that, so it is read
 
 	// A cursor that is added waits for the fetch under way, so this would take long for all views of a pool in turn.
-	if v.o.Changelog != "" {
-		ends, err := v.Ends()
-		must(err)
-		v.isDue = v.result.reconcile(ends[v.result.topic.Partition])
-	}
+	ends, err := v.Ends()
+	must(err)
+	v.isDue = v.result.reconcile(ends[v.result.topic.Partition])
 
 	v.lastCheckpoint = v.Now()
 	program, err := v.o.Open(v.state)
@@ -195,7 +171,7 @@ func (v *View) loadInputs() error {
 }
 
 // saveInputs stores the positions, and returns the offsets that go with them.
-func (v *View) saveInputs() (offsets []Offset) {
+func (v *View) saveInputs() []Offset {
 	for _, in := range v.inputs {
 		in.save(v)
 	}
@@ -203,20 +179,10 @@ func (v *View) saveInputs() (offsets []Offset) {
 	status := v.Status
 	status.Server = v.o.Server
 	status.Ready = v.Ready && !v.Hidden
-	if v.o.Changelog != "" {
-		return v.pooledOffsets(status)
+	if v.o.OwnGroup {
+		return v.ownGroupOffsets(status)
 	}
-
-	for _, in := range v.inputs {
-		entries := []taskmeta.Entry{{Name: cutEntry, Value: in.current.Cut}}
-		offsets = append(offsets, Offset{in.Partition, in.current.Next, entries})
-	}
-	if offsets == nil {
-		offsets = []Offset{{Partition: v.result.topic.Partition, Next: v.Result.Next + v.Result.Markers}}
-	}
-
-	offsets[0].Entries = append(offsets[0].Entries, status.entry())
-	return offsets
+	return v.pooledOffsets(status)
 }
 
 // report adds a failure to the status of the last checkpoint.
@@ -225,7 +191,7 @@ func (v *View) report(failure error) {
 		return
 	}
 
-	last := Offset{Partition: Partition{Topic: cmp.Or(v.o.Changelog, v.o.Topics()[0])}}
+	last := Offset{Partition: v.o.Member().StatusPartition()}
 	if len(v.offsets) > 0 {
 		last = v.offsets[0]
 	}
@@ -281,17 +247,17 @@ func (v *View) hasUnsavedInput() bool {
 	return v.isFed || slices.ContainsFunc(v.inputs, func(in *input) bool { return in.current != in.stored })
 }
 
-// soleHost is the PoolHost of a view that is the only one in its pool.
-type soleHost struct{ view *View }
+// apartHost is the PoolHost of a view that catches up. Queries do not read it yet, so it needs no snapshot.
+type apartHost struct{ view *View }
 
-func (h soleHost) Now() time.Time                                { return h.view.Now() }
-func (h soleHost) Wait(longest time.Duration, stall error) error { return h.view.Wait(longest, stall) }
-func (h soleHost) HasChanges() bool                              { return false }
-func (h soleHost) Ends([]string) (map[Partition]int64, error)    { return h.view.Ends() }
-func (h soleHost) Commit(_ []Host, offsets []Offset) error       { return h.view.Commit(offsets) }
-func (h soleHost) Snapshot() Snapshot                            { return h.view.Snapshot() }
+func (h apartHost) Now() time.Time                                { return h.view.Now() }
+func (h apartHost) Wait(longest time.Duration, stall error) error { return h.view.Wait(longest, stall) }
+func (h apartHost) HasChanges() bool                              { return false }
+func (h apartHost) Ends([]string) (map[Partition]int64, error)    { return h.view.Ends() }
+func (h apartHost) Commit(_ []Host, offsets []Offset) error       { return h.view.Commit(offsets) }
+func (h apartHost) Snapshot() Snapshot                            { return nil }
 
-func (h soleHost) Starts([]string) (map[Partition]int64, error) {
+func (h apartHost) Starts([]string) (map[Partition]int64, error) {
 	result := h.view.result.topic.Partition
 	start, err := h.view.LogStart(result)
 	return map[Partition]int64{result: start}, err

@@ -24,14 +24,18 @@ func (q *Query) Group() string {
 	return q.Application
 }
 
-// PooledChangelog returns the topic with the state of a view in a pool, or "" for any other query.
-func (q *Query) PooledChangelog() string {
-	if q.Pool == nil {
-		return ""
+// HostPool returns the pool that runs a materialized view, or nil for any other query. A view whose record names no pool is
+// the only one in a pool with its own group.
+func (q *Query) HostPool() *Pool {
+	if q.Pool != nil || q.Plan.View == nil {
+		return q.Pool
 	}
 
-	return q.Application + "-view-changelog"
+	return &Pool{Name: q.ID, Application: q.Application}
 }
+
+// ViewChangelog returns the topic with the state of a materialized view.
+func (q *Query) ViewChangelog() string { return q.Application + "-view-changelog" }
 
 // PooledViews returns the queries of the views that are in pools, the oldest first.
 func (c *Catalog) PooledViews() (views []*Query) {

@@ -320,7 +320,12 @@ func (w ViewWatcher) progress(ctx context.Context, q *catalog.Query) (materializ
 
 // MemberOf returns the names of a view in the offsets of its group.
 func MemberOf(q *catalog.Query) materialize.Member {
-	return materialize.Member{Changelog: q.PooledChangelog(), Result: q.Plan.Sink.Topic, Inputs: q.Plan.Topics()}
+	return materialize.Member{
+		Changelog: q.ViewChangelog(),
+		Result:    q.Plan.Sink.Topic,
+		Inputs:    q.Plan.Topics(),
+		OwnGroup:  q.Pool == nil,
+	}
 }
 
 func (w ViewWatcher) offsets(ctx context.Context, group string) ([]materialize.Offset, error) {

@@ -51,7 +51,6 @@ func divideBudget(o Options) budget {
 		b.heapFloor = 0
 	case o.Topology.IsPool():
 		b.spareCache = (maxMemoryShares - 1) * b.database
-	case o.Topology.IsView(): // it needs a batch of only one input to go on
 	case slices.ContainsFunc(o.Topology.Subtopologies, joinsTable):
 		// Lookups keep the caches full. The peak comes with a commit, which copies the changes for the producer
 		// and for the database.

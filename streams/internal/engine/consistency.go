@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/kafka/loss"
-	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/kafka/mirrored"
 	"github.com/klamm/klamm/internal/protocol/taskmeta"
 	"github.com/klamm/klamm/streams/internal/task"
@@ -69,7 +68,6 @@ func (s *session) checkChangelog(ctx context.Context, sl *slot, c *changelog, re
 	case replaced && empty:
 		return s.in.loseChangelog(ctx, c.store, w, "was deleted and created again")
 	case !restored:
-	case s.env.Topology.IsView(): // it checks its state itself, and needs no offsets
 	case c.end < w.end && (replaced || sameTopic):
 		return s.in.loseState(ctx, c, fmt.Sprintf(
 			"the changelog ended at offset %d at the last commit, so the state may lack updates", w.end))
@@ -151,11 +149,7 @@ func keepsFormat(o task.Offset, store *task.Store) bool {
 
 // loseChangelog returns nil if a store may begin empty, although w says that its changelog had state.
 func (in *Instance) loseChangelog(ctx context.Context, store *task.Store, w written, how string) error {
-	t := in.o.Topology
-	topic := t.Changelog(store)
-	if t.IsView() {
-		return &materialize.LostError{Reason: fmt.Sprintf("topic %s, which had the state, %s", topic, how)}
-	}
+	topic := in.o.Topology.Changelog(store)
 
 	// The old topic's id identifies the loss, so that one acceptance covers the missing topic and all partitions of the new one.
 	return in.lose(ctx, loss.Loss{

@@ -25,7 +25,7 @@ func (s *session) flushWithinSizes() error {
 // confirmSizes asks the group's coordinator, because the commit needs that broker anyway, and any other one may hang.
 func (s *session) confirmSizes() error {
 	names := s.in.o.Topology.SourceTopics()
-	if len(names) == 0 || s.in.o.Topology.IsView() { // a view has positions for whatever partitions exist
+	if len(names) == 0 {
 		return nil
 	}
 

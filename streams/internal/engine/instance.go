@@ -218,7 +218,7 @@ func (in *Instance) runOnState(ctx context.Context) (err error) {
 		}
 		defer in.admin.Close()
 	}
-	if loss.JobOf(ctx) == nil && !in.declared.IsView() { // otherwise its host knows when an attempt begins
+	if loss.JobOf(ctx) == nil && !in.declared.IsPool() { // otherwise its host knows when an attempt begins
 		defer in.job.Begin(ctx, in.admin)()
 	}
 

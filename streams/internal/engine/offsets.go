@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/internal/kafka/produce"
+	"github.com/klamm/klamm/internal/protocol/taskmeta"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -32,7 +34,9 @@ func (s *session) offsetsOf(slots []*slot) map[string][]partitionOffset {
 			byTopic[in.Topic] = append(byTopic[in.Topic], partitionOffset{sl.id.Partition, offset})
 		}
 		for _, o := range sl.viewOffsets {
-			byTopic[o.Topic] = append(byTopic[o.Topic], s.viewOffset(sl, o))
+			m := taskmeta.Metadata{Time: taskmeta.NoTime, Entries: slices.Clone(o.Entries)}
+			offset := task.Offset{Offset: o.Next, Metadata: m.Encode()}
+			byTopic[o.Topic] = append(byTopic[o.Topic], partitionOffset{o.Number, offset})
 		}
 	}
 	return byTopic

@@ -48,17 +48,21 @@ type pooledView struct {
 func newPooledView(h *poolHost, e *materialize.Entry) *pooledView {
 	v := &pooledView{host: h, entry: e}
 	v.view = &e.Options
-	v.last.Topic = e.Changelog
+	v.last.Partition = e.Member().StatusPartition()
 	return v
 }
 
 // storeOfChangelog describes the store of a view in a pool.
-func storeOfChangelog(topic string) *task.Store {
-	return &task.Store{Spec: *specOfChangelog(topic), ChangelogTopic: topic}
+func (in *Instance) storeOfChangelog(topic string) *task.Store {
+	return &task.Store{Spec: *in.specOfChangelog(topic), ChangelogTopic: topic}
 }
 
 // specOfChangelog gives that store a short name, because each key in the database begins with it.
-func specOfChangelog(topic string) *state.Spec {
+func (in *Instance) specOfChangelog(topic string) *state.Spec {
+	if in.declared.Subtopologies[0].Pool.Only != nil {
+		return &state.Spec{Name: "view"} // the name of the local copy that such a view has
+	}
+
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(topic)) // a hash never fails
 
@@ -103,7 +107,7 @@ func (v *pooledView) restoreAndStart(ctx context.Context, offsets []materialize.
 			return err
 		}
 	}
-	if i := slices.IndexFunc(offsets, func(o materialize.Offset) bool { return o.Topic == v.view.Changelog }); i >= 0 {
+	if i := slices.IndexFunc(offsets, func(o materialize.Offset) bool { return o.Partition == v.last.Partition }); i >= 0 {
 		v.last = offsets[i]
 	}
 
@@ -154,7 +158,8 @@ func (v *pooledView) withReader(ctx context.Context, readers *spareReaders, work
 
 // restore checks the view's topics, and opens its store.
 func (v *pooledView) restore(ctx context.Context, hadState bool) (err error) {
-	in, store := v.host.in, storeOfChangelog(v.view.Changelog)
+	in := v.host.in
+	store := in.storeOfChangelog(v.view.Changelog)
 	if v.topics, err = v.prepareTopics(ctx, hadState); err != nil {
 		return err
 	}
@@ -236,7 +241,7 @@ func pooledChangelogConfigs() map[string]string {
 	return map[string]string{
 		"cleanup.policy":         "compact",
 		"message.timestamp.type": "CreateTime",
-		"max.message.bytes":      ViewEntryBytes,
+		"max.message.bytes":      "8388608", // an entry may hold the rows of several inputs
 		"segment.bytes":          "67108864",
 		"segment.ms":             "3600000",
 	}
@@ -284,7 +289,14 @@ func (v *pooledView) Send(key, value []byte, timestamp time.Time) {
 	v.host.s.producer.send(&v.record)
 }
 
-func (v *pooledView) Flush() (int64, error) { return v.host.s.producer.flushResult(v.view.Result) }
+func (v *pooledView) Flush() (int64, error) {
+	p := v.host.s.producer
+	if err := p.flush(); err != nil {
+		return 0, err
+	}
+
+	return p.outputs.prepare(v.view.Result).target.End(0), nil
+}
 
 func (v *pooledView) Commit(offsets []materialize.Offset) error {
 	return v.host.writer.commit(v.viewReader, []*pooledView{v}, offsets)
@@ -297,5 +309,3 @@ func (v *pooledView) Report(offsets []materialize.Offset) error {
 
 	return v.host.writer.report(offsets)
 }
-
-func (v *pooledView) Snapshot() materialize.Snapshot { return v.host.Snapshot() }

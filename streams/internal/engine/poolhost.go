@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,10 +18,13 @@ import (
 	"github.com/klamm/klamm/internal/kafka/incarnation"
 	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/kafka/produce"
+	"github.com/klamm/klamm/streams/internal/state"
 )
 
 // rosterTimeout is how long a pool that starts waits for views that are expected, but not listed yet.
 const rosterTimeout = 30 * time.Second
+
+var errMoved = restartError{errors.New("the pool has moved to another instance")}
 
 // errTopicChanged ends a run of a pool, so that each view checks its topics again.
 var errTopicChanged = errors.New("a topic of the pool was deleted, replaced or enlarged")
@@ -380,7 +384,7 @@ func (h *poolHost) Commit(hosts []materialize.Host, offsets []materialize.Offset
 
 // Snapshot implements materialize.PoolHost.
 func (h *poolHost) Snapshot() materialize.Snapshot {
-	return viewSnapshot{Snapshot: h.in.db.Snapshot(), specOf: specOfChangelog}
+	return viewSnapshot{Snapshot: h.in.db.Snapshot(), specOf: h.in.specOfChangelog}
 }
 
 // learnTopics adds a view's topics to the session. Views that share a cursor must agree on their topic, so the
@@ -487,4 +491,15 @@ func (h *poolHost) newReader(ctx context.Context, maxWait time.Duration) (*viewR
 // agreesOn reports whether a topic is the same in another list.
 func (t *topics) agreesOn(name string, other *topics) bool {
 	return t.ids[name] == other.ids[name] && t.sizes[name] == other.sizes[name]
+}
+
+// recoverPanic is catchFailure that also turns any other panic into an error. It must be deferred.
+func recoverPanic(err *error) {
+	switch p := recover().(type) {
+	case nil:
+	case *state.Failure:
+		*err = p
+	default:
+		*err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
+	}
 }

@@ -58,7 +58,7 @@ func (s *session) followChangelog(ctx context.Context, topic string) error {
 		return err
 	}
 
-	c, err := r.inspect(ctx, found, storeOfChangelog(topic), 0)
+	c, err := r.inspect(ctx, found, s.in.storeOfChangelog(topic), 0)
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (in *Instance) clearDroppedViews(roster *materialize.Roster) error {
 	}
 
 	for _, m := range roster.AllMembers() {
-		own := specOfChangelog(m.Changelog).Name
+		own := in.specOfChangelog(m.Changelog).Name
 		names = slices.DeleteFunc(names, func(name string) bool { return name == own })
 	}
 

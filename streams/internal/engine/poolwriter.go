@@ -144,7 +144,7 @@ func (w *poolWriter) sendChanges(views []*pooledView) (changed []*pooledView) {
 	return changed
 }
 
-// complete puts the offset of each view at the end of its changelog.
+// complete notes the offset with the status of each view. If that is the changelog's, it puts it at the end.
 func (w *poolWriter) complete(views []*pooledView, offsets []materialize.Offset) []materialize.Offset {
 	offsets = slices.Clone(offsets)
 	at := map[materialize.Partition]int{}
@@ -153,8 +153,10 @@ func (w *poolWriter) complete(views []*pooledView, offsets []materialize.Offset)
 	}
 
 	for _, v := range views {
-		own := &offsets[at[materialize.Partition{Topic: v.view.Changelog}]]
-		own.Next = v.changelogEnd + 1 // after the marker, so that tools show no lag
+		own := &offsets[at[v.last.Partition]]
+		if own.Topic == v.view.Changelog {
+			own.Next = v.changelogEnd + 1 // after the marker, so that tools show no lag
+		}
 		v.last = *own
 	}
 

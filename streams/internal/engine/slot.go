@@ -35,13 +35,12 @@ type slot struct {
 	// The goroutine sets these before restored. The maps are by topic.
 	starts        map[string]start
 	changelogEnds map[string]int64 // the offset after the task's last record, or 0
-	fromStart     bool             // a store had no usable local copy
 
 	task     *task.Task // nil until it runs
 	inputs   []*input
 	time     eventtime.Status
 	lastTurn int // the session's ticks at the task's last turn
-	// viewOffsets are what the task of a view commits. It has no inputs.
+	// viewOffsets are what the task of a pool commits. It has no inputs.
 	viewOffsets []materialize.Offset
 }
 
@@ -101,10 +100,8 @@ func (s *session) restore(ctx context.Context, sl *slot) (err error) {
 	if sl.starts, err = s.fetchStarts(ctx, sl.id); err != nil {
 		return err
 	}
-	if !s.env.Topology.IsView() { // which writes its result again
-		if err := s.checkSinks(ctx, sl); err != nil {
-			return err
-		}
+	if err := s.checkSinks(ctx, sl); err != nil {
+		return err
 	}
 
 	stores := s.subtopology(sl.id).Stores
@@ -124,7 +121,6 @@ func (s *session) restore(ctx context.Context, sl *slot) (err error) {
 	sl.changelogEnds = map[string]int64{}
 	for _, c := range changelogs {
 		sl.changelogEnds[c.topic] = min(max(s.written(sl, c.topic).end, c.afterLast), c.end)
-		sl.fromStart = sl.fromStart || c.fromStart
 	}
 
 	sl.restored.Store(true)
@@ -155,7 +151,7 @@ func (s *session) restoreStore(ctx context.Context, sl *slot, store *task.Store)
 	return c, s.checkChangelog(ctx, sl, c, true)
 }
 
-// startRestoredTasks starts the active tasks whose state is ready. A view keeps the thread until the session ends.
+// startRestoredTasks starts the active tasks whose state is ready. A pool keeps the thread until the session ends.
 func (s *session) startRestoredTasks(ctx context.Context) (err error) {
 	if len(s.active) == len(s.slots) {
 		return nil
@@ -171,9 +167,6 @@ func (s *session) startRestoredTasks(ctx context.Context) (err error) {
 		}
 		if s.env.Topology.IsPool() {
 			return s.runPool(ctx, sl)
-		}
-		if s.env.Topology.IsView() {
-			return s.runView(ctx, sl)
 		}
 		if err := s.forgetSent(sl); err != nil {
 			return err

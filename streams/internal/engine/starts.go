@@ -58,10 +58,6 @@ func (s *session) fetchStart(ctx context.Context, source *task.Source, topic str
 	if found.Offset, err = s.fetchCommitted(ctx, topic, partition); err != nil {
 		return found, err
 	}
-	if s.env.Topology.IsView() { // its state has its positions
-		found.committed = found.Offset.Offset >= 0
-		return found, nil
-	}
 	if source.FromEnd {
 		if found.firstSize, err = s.firstSize(ctx, source, topic); err != nil {
 			return found, err

@@ -67,7 +67,7 @@ func (t *thread) run(ctx context.Context) error {
 		began := time.Now()
 		err := t.runSession(ctx)
 		_, restart := errors.AsType[restartError](err)
-		if errors.Is(err, fetch.ErrRecreated) && !t.in.o.Topology.IsView() {
+		if errors.Is(err, fetch.ErrRecreated) && !t.in.o.Topology.IsPool() {
 			return fmt.Errorf("%w; a new start continues with the new topic; to discard the state from the old one, first run: "+
 				"klamm streams reset %s", err, t.in.o.Topology.ApplicationID)
 		}

@@ -135,6 +135,10 @@ func (m *Member) leaveClassic(ctx context.Context) {
 
 // protocolName only depends on what the assignor needs, so that instances with other stateless operators can work together.
 func (m *Member) protocolName() string {
+	if t := m.o.Topology; t.IsPool() && t.Subtopologies[0].Pool.Only != nil {
+		return ownGroupProtocol(*t.Subtopologies[0].Pool.Only)
+	}
+
 	h := fnv.New32a()
 	for i, sub := range m.wireTopology().Subtopologies {
 		fmt.Fprint(h, m.o.Topology.Subtopologies[i].DeclaredInputs(), "|")
@@ -182,7 +186,8 @@ func (m *Member) assignAll(_ context.Context, members []member.Peer) (map[string
 		for _, id := range a.Active {
 			for _, source := range t.Subtopologies[id.Subtopology].Sources {
 				name := t.TopicName(source.Topic)
-				if partitions := m.o.Sizes.Partitions(t, id, name); partitions != nil {
+				if id.Partition < m.o.Sizes[name] {
+					partitions := []int32{id.Partition}
 					wire.Topics = append(wire.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: name, Partitions: partitions})
 				}
 			}

@@ -92,7 +92,7 @@ func (m *Member) Run(ctx context.Context) error {
 	err := errNoStreamsGroup
 	// A streams group refuses a member with other sources, and members see a new topic at different times. It
 	// would also give a view a task for each partition.
-	if !m.o.Classic && !m.o.Topology.HasPatterns() && !m.o.Topology.IsView() {
+	if !m.o.Classic && !m.o.Topology.HasPatterns() && !m.o.Topology.IsPool() {
 		err = m.runStreams(ctx)
 	}
 	if errors.Is(err, errNoStreamsGroup) {

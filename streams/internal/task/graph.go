@@ -47,9 +47,7 @@ type Node struct {
 	InStep bool
 	// Holds says that it keeps records or results, and passes them on after later ones. Its clock then needs a Hold.
 	Holds bool
-	// View is set if the node is a materialized view. It and its sources are then the whole topology.
-	View *materialize.Options
-	// Pool is set if the node is a pool of such views. It is then the whole topology.
+	// Pool is set if the node is a pool of materialized views. It is then the whole topology.
 	Pool *materialize.Roster
 
 	index int // nodes come after their parents

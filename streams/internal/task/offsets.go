@@ -21,14 +21,14 @@ func (t *Task) Committed() { t.Time.Changed = false }
 func (t *Task) Offset(in *Input, notes ...taskmeta.Entry) Offset {
 	var m taskmeta.Metadata
 	t.Time.Save(in.Input, &m)
-	t.AddNotes(&m, notes)
+	t.addNotes(&m, notes)
 	t.Time.SaveCounts(&m)
 
 	return Offset{Offset: in.Position, Metadata: m.Encode()}
 }
 
-// AddNotes adds the formats of the task's stores and some notes to the metadata of an offset, as far as it has room.
-func (t *Task) AddNotes(m *taskmeta.Metadata, notes []taskmeta.Entry) {
+// addNotes adds the formats of the task's stores and some notes to the metadata of an offset, as far as it has room.
+func (t *Task) addNotes(m *taskmeta.Metadata, notes []taskmeta.Entry) {
 	for _, s := range t.Env.Topology.Subtopologies[t.ID.Subtopology].Stores {
 		m.AddIfRoom(formatPrefix+s.Name+":"+s.Format, 0)
 	}

@@ -30,9 +30,7 @@ type Subtopology struct {
 	Stores   []*Store // except global ones
 	// Copartitioned are groups of topics that must have the same number of partitions.
 	Copartitioned [][]*Topic
-	// View is set for a materialized view, whose only task has all partitions.
-	View *materialize.Options
-	// Pool is set for a pool of such views. Its only task finds its topics and its stores there.
+	// Pool is set for a pool of materialized views. Its only task finds its topics and its stores there.
 	Pool *materialize.Roster
 }
 
@@ -60,7 +58,6 @@ func newSubtopology(id int, nodes []*Node) *Subtopology {
 			sub.Sources = append(sub.Sources, n.Source)
 			upstream[n] = []*Topic{n.Source.Topic}
 		}
-		sub.View = cmp.Or(sub.View, n.View)
 		sub.Pool = cmp.Or(sub.Pool, n.Pool)
 		if n.Sink != nil {
 			sub.Sinks = append(sub.Sinks, n.Sink)
@@ -89,30 +86,18 @@ func appendNew[T comparable](list []T, items ...T) []T {
 	return list
 }
 
-// IsView reports whether it is the topology of a materialized view, or of a pool of them.
-func (t *Topology) IsView() bool {
-	return t.IsPool() || len(t.Subtopologies) == 1 && t.Subtopologies[0].View != nil
-}
-
 // IsPool reports whether it is the topology of a pool of materialized views.
 func (t *Topology) IsPool() bool { return len(t.Subtopologies) == 1 && t.Subtopologies[0].Pool != nil }
 
 // HasState reports whether it has stores, or may get some.
 func (t *Topology) HasState() bool { return t.IsPool() || len(t.Stores()) > 0 }
 
-// Placement returns whether this process should run the task of a view or a pool.
+// Placement returns whether this process should run the task of a pool.
 func (t *Topology) Placement() materialize.Placement {
-	var placement func() materialize.Placement
-	if t.IsPool() {
-		placement = t.Subtopologies[0].Pool.Placement
-	} else if t.IsView() {
-		placement = t.Subtopologies[0].View.Placement
-	}
-
-	if placement == nil {
+	if !t.IsPool() || t.Subtopologies[0].Pool.Placement == nil {
 		return materialize.Elsewhere
 	}
-	return placement()
+	return t.Subtopologies[0].Pool.Placement()
 }
 
 // TopicName returns the name of a topic in the cluster.
@@ -223,7 +208,7 @@ type Sizes map[string]int32
 
 // Tasks returns the number of tasks of a subtopology.
 func (s Sizes) Tasks(t *Topology, sub *Subtopology) (n int32) {
-	if sub.View != nil || sub.Pool != nil {
+	if sub.Pool != nil {
 		return 1
 	}
 
@@ -231,16 +216,6 @@ func (s Sizes) Tasks(t *Topology, sub *Subtopology) (n int32) {
 		n = max(n, s[t.TopicName(source.Topic)])
 	}
 	return n
-}
-
-// Partitions returns the partitions of a source topic that a task reads.
-func (s Sizes) Partitions(t *Topology, id ID, topic string) (partitions []int32) {
-	for p := range s[topic] {
-		if p == id.Partition || t.IsView() {
-			partitions = append(partitions, p)
-		}
-	}
-	return partitions
 }
 
 // AllTasks returns the tasks of a topology, in order.

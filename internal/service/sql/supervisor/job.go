@@ -56,7 +56,7 @@ type job struct {
 	stop   func()
 	ended  atomic.Bool
 
-	// pool is nil unless the query is a view in one, and below then has the inputs that the pool writes. withdraw tells the pool
+	// pool is nil unless the query is a materialized view, and below then has the inputs that the pool writes. withdraw tells the pool
 	// not to wait for the view.
 	pool     *pool
 	below    []string
@@ -147,7 +147,7 @@ func (j *job) state() engine.QueryState {
 	}
 
 	if j.pool != nil {
-		j.pool.addState(&s, j.query.PooledChangelog())
+		j.pool.addState(&s, j.query.ViewChangelog())
 	}
 	j.addViewState(&s)
 	return s
@@ -280,7 +280,7 @@ func (j *job) runOnce(ctx context.Context) (err error) {
 func (j *job) newThread(rows context.Context, number int, limits exec.TopicLimits) (_ *streams.App, err error) {
 	defer recoverPlan(&err)
 
-	b, err := j.topology(rows, j.env(rows, limits))
+	b, err := exec.Persistent(j.query.Plan, j.env(rows, limits))
 	if err != nil {
 		return nil, err
 	}

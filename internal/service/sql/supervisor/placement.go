@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/kafka/member"
@@ -21,8 +20,8 @@ import (
 const warmTime = time.Second
 
 // placer spreads the pools over the servers. Those are the members of one group, whose leader decides. The decision is only a
-// wish that each server passes on to the groups of its pools, so two servers may disagree for a moment. A view with a group of
-// its own counts as a pool. It is safe for concurrent use.
+// wish that each server passes on to the groups of its pools, so two servers may disagree for a moment. It is safe for
+// concurrent use.
 type placer struct {
 	mu sync.Mutex // guards what follows
 	// loads counts the views of each pool that are not paused. announced is what it was at the last join.
@@ -83,7 +82,7 @@ func (s *Supervisor) runPlacer(ctx context.Context) {
 func (s *Supervisor) placerMetadata() []byte {
 	var running []string
 	for _, j := range s.snapshot() {
-		if group := j.query.Group(); j.query.Plan.View != nil && !slices.Contains(running, group) && isActive(j.tasks()) {
+		if group := j.query.Group(); j.pool != nil && !slices.Contains(running, group) && isActive(j.pool.tasks()) {
 			running = append(running, group)
 		}
 	}
@@ -187,16 +186,4 @@ func isWarmStandby(t streams.TaskStatus) bool { return t.State == "standby" && t
 
 func isActive(tasks []streams.TaskStatus) bool {
 	return slices.ContainsFunc(tasks, func(t streams.TaskStatus) bool { return t.State != "standby" })
-}
-
-// tasks returns this process's tasks of the query's application, or of its pool's.
-func (j *job) tasks() (tasks []streams.TaskStatus) {
-	if j.pool != nil {
-		return j.pool.tasks()
-	}
-
-	for _, thread := range client.Deref(j.attempt.Load()).threads {
-		tasks = append(tasks, thread.Tasks()...)
-	}
-	return tasks
 }

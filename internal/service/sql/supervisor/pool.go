@@ -47,9 +47,9 @@ type wantedPool struct {
 func wantedPools(queries map[string]*catalog.Query) map[string]wantedPool {
 	pools := map[string]wantedPool{}
 	for _, q := range queries {
-		if q.Pool != nil && !q.Paused {
+		if host := q.HostPool(); host != nil && !q.Paused {
 			standbys := max(pools[q.Group()].standbys, q.Plan.Settings.Int(settings.Standbys))
-			pools[q.Group()] = wantedPool{*q.Pool, standbys}
+			pools[q.Group()] = wantedPool{*host, standbys}
 		}
 	}
 
@@ -84,12 +84,16 @@ func (s *Supervisor) reconcilePools(wanted map[string]wantedPool) (gone bool) {
 
 // poolOf returns the pool of a query, or nil. It must be called with mu held.
 func (s *Supervisor) poolOf(q *catalog.Query) *pool {
-	if q.Pool == nil {
+	host := q.HostPool()
+	if host == nil {
 		return nil
 	}
 
 	if s.pools[q.Group()] == nil {
-		p := &pool{Supervisor: s, Pool: *q.Pool}
+		p := &pool{Supervisor: s, Pool: *host}
+		if q.Pool == nil {
+			p.roster.Only = new(memberOf(q))
+		}
 		p.roster.Members = p.members
 		p.roster.Placement = s.placementOf(p.Application, p.tasks)
 		s.pools[q.Group()] = p
@@ -180,12 +184,19 @@ func (p *pool) members() (members []materialize.Member) {
 	current, _ := p.o.Store.Current()
 	for _, q := range current.Running() {
 		if q.Group() == p.Application {
-			m := materialize.Member{Changelog: q.PooledChangelog(), Result: q.Plan.Sink.Topic, Inputs: InputsOf(q)}
-			members = append(members, m)
+			members = append(members, memberOf(q))
 		}
 	}
 
 	return members
+}
+
+// memberOf is engine.MemberOf for a plan that may be damaged, which the view's failure reports.
+func memberOf(q *catalog.Query) (m materialize.Member) {
+	defer recoverPlan(new(error))
+
+	m.Changelog = q.ViewChangelog()
+	return engine.MemberOf(q)
 }
 
 // addState adds what concerns the whole pool, and what one of its views waits for.
@@ -214,13 +225,17 @@ func (p *pool) addState(s *engine.QueryState, changelog string) {
 	}
 }
 
-// runInPool is runOnce for a view in a pool. Its expressions are aborted when rows ends.
+// runInPool is runOnce for a materialized view. Its expressions are aborted when rows ends.
 func (j *job) runInPool(ctx, rows context.Context, limits exec.TopicLimits) (err error) {
 	defer recoverPlan(&err)
 
-	o := j.viewOptions(rows, j.env(rows, limits))
-	o.Changelog, o.Below = j.query.PooledChangelog(), j.below
-	o.Bound = j.pool.bound
+	env := j.engine.ViewEnv(j.env(rows, limits), cmp.Or(j.o.MemoryBytes, defaultViewBytes))
+	env.Decoders = &j.pool.decoders
+
+	o := exec.View(rows, j.query.Plan, env)
+	o.Index, o.Server = &j.view.index, j.o.URL
+	o.Changelog, o.OwnGroup = j.query.ViewChangelog(), j.query.Pool == nil
+	o.Below, o.Bound = j.below, j.pool.bound
 
 	j.attempt.Store(&attempt{began: time.Now()})
 	defer j.attempt.Store(nil)

@@ -221,7 +221,7 @@ func (s *Supervisor) reconcile(ctx context.Context, wanted map[string]*catalog.Q
 		j.losses = loss.NewJob(loss.Options{Name: s.engine.JobOf(q), Group: q.Group(), Logger: j.logger})
 		j.pool, j.below, j.withdraw = s.poolOf(q), writers.below(q), func() {}
 		if j.pool != nil {
-			j.withdraw = j.pool.roster.Expect(q.PooledChangelog())
+			j.withdraw = j.pool.roster.Expect(q.ViewChangelog())
 		}
 
 		s.jobs[application] = j

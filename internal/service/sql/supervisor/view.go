@@ -13,8 +13,6 @@ import (
 	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/engine"
-	"github.com/klamm/klamm/internal/sql/exec"
-	"github.com/klamm/klamm/streams"
 )
 
 const (
@@ -51,29 +49,6 @@ func (s *Supervisor) indexOf(q *catalog.Query) *materialize.Index {
 
 func (s *Supervisor) watcher() engine.ViewWatcher {
 	return engine.ViewWatcher{Engine: s.engine, Connect: s.OwnClient}
-}
-
-// topology returns what one thread of the query runs.
-func (j *job) topology(rows context.Context, env exec.Env) (*streams.Builder, error) {
-	if j.query.Plan.View == nil {
-		return exec.Persistent(j.query.Plan, env)
-	}
-
-	o := j.viewOptions(rows, env)
-	o.Placement = j.placementOf(j.query.Application, j.tasks)
-	o.Bound = j.engine.ViewBound(rows)
-	return streams.Materialize(o), nil
-}
-
-func (j *job) viewOptions(rows context.Context, env exec.Env) materialize.Options {
-	viewEnv := j.engine.ViewEnv(env, cmp.Or(j.o.MemoryBytes, defaultViewBytes))
-	if j.pool != nil {
-		viewEnv.Decoders = &j.pool.decoders
-	}
-
-	o := exec.View(rows, j.query.Plan, viewEnv)
-	o.Index, o.Server = &j.view.index, j.o.URL
-	return o
 }
 
 // awaitInputs waits for the first results of the views that the query reads. Their empty topics would pass for results.
