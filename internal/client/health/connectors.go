@@ -3,13 +3,10 @@ package health
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
@@ -38,8 +35,8 @@ type connectorSurvey struct {
 	unknown *gap
 }
 
-// findConnectors takes the workers' reports, and asks the named worker. It turns to the status topics only for the tasks
-// that no report has, and to the config topics that no worker has.
+// findConnectors takes the workers' reports, and asks the named worker. It turns only to the config topics that no
+// worker has.
 func (s *Cluster) findConnectors(ctx context.Context, cl *client.Client, found *serviceSurvey) *connectorSurvey {
 	c := &connectorSurvey{url: found.named.Connect, jobs: map[string][]jobState{}, dropped: map[string]int64{}}
 	answered := false
@@ -70,7 +67,8 @@ func (s *Cluster) findConnectors(ctx context.Context, cl *client.Client, found *
 			what := fmt.Sprintf("%s may not run, because a worker cannot do its work", nameSlots(slots))
 			c.unknown = cmp.Or(c.unknown, &gap{what: what, try: h.remedy()})
 		default:
-			s.addUnreported(ctx, cl, c, g, slots)
+			what := "a worker does not report on " + nameSlots(slots) + ", so failures would not show"
+			c.unknown = cmp.Or(c.unknown, &gap{what: what, try: allowReports})
 		}
 	}
 
@@ -126,18 +124,6 @@ func unreportedSlots(g workerGroup, all []reports.Report) []workerSlot {
 	return slices.DeleteFunc(slices.Clone(g.Slots), func(slot workerSlot) bool { return slot.Owner == "" || known[slot.Job] })
 }
 
-// addUnreported looks for failures in the status topic. It cannot show that all is well, because a status outlasts a worker
-// that hangs, and does not count skipped records.
-func (s *Cluster) addUnreported(ctx context.Context, cl *client.Client, c *connectorSurvey, g workerGroup, slots []workerSlot) {
-	if s.Topics.Has(g.Topics.Status) {
-		c.readStatuses(ctx, cl, g.Topics.Status, slots)
-	}
-
-	what := fmt.Sprintf("a worker does not report on %s, so only a failure in topic %s would show",
-		nameSlots(slots), g.Topics.Status)
-	c.unknown = cmp.Or(c.unknown, &gap{what: what, try: allowReports})
-}
-
 func nameSlots(slots []workerSlot) string {
 	names := client.Map(slots, func(slot workerSlot) string { return slot.Job.Connector })
 	slices.Sort(names)
@@ -165,29 +151,6 @@ func (c *connectorSurvey) askWorker(ctx context.Context, cl *client.Client) erro
 	}
 
 	return nil
-}
-
-// readStatuses takes the jobs from the group's plan, because the topic can have statuses of jobs that are gone.
-func (c *connectorSurvey) readStatuses(ctx context.Context, cl *client.Client, topic string, slots []workerSlot) {
-	statuses := map[string]jobState{}
-	err := reports.ReadState(ctx, cl, topic, func(r *kgo.Record) {
-		var status jobState
-		_ = json.Unmarshal(r.Value, &status) // a tombstone leaves it empty
-		statuses[string(r.Key)] = status
-	})
-	if err != nil {
-		c.unknown = cmp.Or(c.unknown, unreadableTopic(topic, err))
-		return
-	}
-
-	for _, slot := range slots {
-		name := slot.Job.Connector
-		key := "status-connector-" + name
-		if slot.Job.Task >= 0 {
-			key = fmt.Sprintf("status-task-%s-%d", name, slot.Job.Task)
-		}
-		c.jobs[name] = append(c.jobs[name], statuses[key])
-	}
 }
 
 func (c *connectorSurvey) addAbandoned(g workerGroup) {

@@ -73,10 +73,14 @@ func (s *Cluster) checkDelayTopic(ctx context.Context, cl *client.Client, topic 
 		return Result{DelayTopics, statusBad, detail, addPartitions(topic.Target, topic.Partitions)}
 	}
 
-	stall, unknown := findStall(ctx, cl, topic.Name, schedulers, jobs)
+	stall, unknown := findStall(topic.Name, schedulers, jobs)
+	retrying := slices.IndexFunc(jobs, func(job reports.Job) bool { return job.State == reports.Retrying })
 	switch {
 	case stall > 0:
 		detail := fmt.Sprintf("a record of %s has been due for %s", topic.Name, humanize.Duration(stall))
+		return Result{DelayTopics, statusBad, detail, delays.FindStall}
+	case retrying >= 0: // a record that its target refuses is never late, because each attempt makes it due anew
+		detail := fmt.Sprintf("a scheduler of %s %s", topic.Name, jobs[retrying].Cause)
 		return Result{DelayTopics, statusBad, detail, delays.FindStall}
 	case partitions > topic.Partitions:
 		detail := fmt.Sprintf("%s has more partitions than its delay topic %s, so a key may go to two", topic.Target, topic.Name)
@@ -88,11 +92,9 @@ func (s *Cluster) checkDelayTopic(ctx context.Context, cl *client.Client, topic 
 	return Result{Check: DelayTopics, Status: statusOK}
 }
 
-// findStall returns how late the records of a delay topic are, or 0 if they are on time. It reads the topic itself only if a
-// scheduler neither reports on it nor runs beside a node, which speaks for it.
-func findStall(
-	ctx context.Context, cl *client.Client, topic string, schedulers []kadm.DescribedGroupMember, jobs []reports.Job,
-) (time.Duration, *gap) {
+// findStall returns how late the records of a delay topic are, or 0 if they are on time. A scheduler beside a node needs no
+// report, because a stall makes it unhealthy, and the node says that.
+func findStall(topic string, schedulers []kadm.DescribedGroupMember, jobs []reports.Job) (time.Duration, *gap) {
 	for _, job := range jobs {
 		if job.State == reports.Failed {
 			return (time.Duration(job.LagMs) * time.Millisecond).Round(time.Second), nil
@@ -107,11 +109,5 @@ func findStall(
 		return 0, nil
 	}
 
-	pending, err := delays.Sample(ctx, cl, topic)
-	if err != nil {
-		what := fmt.Sprintf("a scheduler does not report on %s, which cannot be read: %s", topic, ErrorText(err))
-		return 0, &gap{what: what, try: allowReports}
-	}
-
-	return pending.Stall(), nil
+	return 0, &gap{what: "a scheduler does not report on " + topic + ", so late records would not show", try: allowReports}
 }

@@ -86,7 +86,7 @@ func (q Query) JobState() reports.State {
 	return reports.Unknown
 }
 
-// QueryState is what a SQL server tells the broker beside it about a query. It has nothing from the query's records.
+// QueryState is how a query is doing on one server. It has nothing from the query's records.
 type QueryState struct {
 	ID, State string
 	// Trouble is the result of Query.Trouble.

@@ -32,60 +32,52 @@ type querySurvey struct {
 	unknown *gap
 }
 
-// findQueries takes what the servers say: through the brokers beside them, in their reports, or else at the named address. It
-// turns to a command topic only if none of its servers has said anything.
+// findQueries takes what the servers say in their reports, or else at the named address. It turns to a command topic only if
+// none of its servers has said anything.
 func (s *Cluster) findQueries(ctx context.Context, cl *client.Client, found *serviceSurvey) *querySurvey {
 	q := &querySurvey{url: found.named.SQL}
-	for _, h := range found.beside {
-		q.states = append(q.states, h.Queries...)
-	}
 
 	// A server that reports says the same at its address, except for the queries that the user may not see.
 	answered := q.url != "" && !found.speaksFor("sql", q.url) && q.askServer(ctx, cl)
 
 	q.unknown = cmp.Or(q.unknown, found.gap(reports.Query, reports.View))
-	for _, report := range found.current {
-		for _, job := range report.Jobs {
-			if isQuery(job) && job.State != reports.Unknown && !found.isBeside(report) {
-				q.states = append(q.states, QueryStateOf(job))
-			}
+	for _, job := range found.jobs(reports.Query, reports.View) {
+		if job.State != reports.Unknown {
+			q.states = append(q.states, QueryStateOf(job))
 		}
 	}
 
 	topics := slices.DeleteFunc(s.Topics.Names(), func(name string) bool { return !reports.IsCommandTopic(name) })
 	for _, topic := range topics {
 		switch {
-		case found.isKept(topic):
+		case found.covers(topic):
 			q.countServers(ctx, cl, topic, found)
 		case (!answered || len(topics) > 1) && !isMirror(ctx, cl, topic):
 			q.readCommands(ctx, cl, topic)
 		}
 	}
 
-	return q
-}
-
-func isQuery(job reports.Job) bool { return job.Kind == reports.Query || job.Kind == reports.View }
-
-// countServers notices a server that has partitions and no report, because it hangs, is older, or may not write one. Every
-// server runs every query, so the group of one query shows that.
-func (q *querySurvey) countServers(ctx context.Context, cl *client.Client, topic string, found *serviceSurvey) {
-	servers := 0
+	// The user may see neither the reports nor the command topic.
 	for _, h := range found.beside {
-		if h.Topic == topic {
-			servers++
+		if len(h.Queries) > 0 && !found.covers(h.Topic) {
+			q.unknown = cmp.Or(q.unknown, &gap{what: "the SQL server " + h.place + " does not report on its queries", try: allowReports})
 		}
 	}
 
+	return q
+}
+
+// countServers notices a server that has partitions and no report, because it hangs or may not write one. Every
+// server runs every query, so the group of one query shows that.
+func (q *querySurvey) countServers(ctx context.Context, cl *client.Client, topic string, found *serviceSurvey) {
+	servers := 0
 	var sample reports.Job
 	for _, report := range found.current {
 		if report.StateTopic != topic {
 			continue
 		}
-		if !found.isBeside(report) {
-			servers++
-		}
 
+		servers++
 		for _, job := range report.Jobs {
 			if sample.Name == "" && job.Members > 0 && len(job.Groups) > 0 {
 				sample = job
@@ -121,8 +113,8 @@ func (q *querySurvey) askServer(ctx context.Context, cl *client.Client) bool {
 	return true
 }
 
-// readCommands adds the queries of a command topic whose servers are down, are older, or may not report. It finds those that
-// nobody runs and the views that have failed, but cannot show that all is well.
+// readCommands adds the queries of a command topic whose servers are down or may not report. It finds those that nobody runs.
+// The others are unknown.
 func (q *querySurvey) readCommands(ctx context.Context, cl *client.Client, topic string) {
 	stored, err := reports.StoredQueries(ctx, cl, topic)
 	if err != nil {
@@ -144,19 +136,13 @@ func (q *querySurvey) readCommands(ctx context.Context, cl *client.Client, topic
 		if !slices.ContainsFunc(q.states, func(s QueryState) bool { return s.ID == query.Name }) {
 			unreported = append(unreported, query.Name)
 		}
-
-		state := QueryState{ID: query.Name, State: running}
-		if query.View != nil {
-			state, err = viewState(ctx, cl, query)
-			q.unknown = cmp.Or(q.unknown, gapOf(err))
-		}
-		q.states = append(q.states, state)
+		q.states = append(q.states, QueryState{ID: query.Name, State: running})
 	}
 
 	q.addUnrun(ctx, cl, due)
 	if len(unreported) > 0 {
 		slices.Sort(unreported)
-		what := "no SQL server reports on " + nameQueries(unreported) + ", so dropped rows and lag would not show"
+		what := "no SQL server reports on " + nameQueries(unreported) + ", so failures, dropped rows and lag would not show"
 		q.unknown = cmp.Or(q.unknown, &gap{what: what, try: allowReports})
 	}
 }

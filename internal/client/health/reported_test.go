@@ -57,7 +57,7 @@ func TestAReportIsJudgedByWhoElseSpeaksForItsJobs(t *testing.T) {
 
 func TestASchedulersReportSaysHowLateItIs(t *testing.T) {
 	late := []reports.Job{{State: reports.Running}, {State: reports.Failed, LagMs: 42_000}}
-	if stall, unknown := findStall(t.Context(), nil, "later", nil, late); stall.Seconds() != 42 || unknown != nil {
+	if stall, unknown := findStall("later", nil, late); stall.Seconds() != 42 || unknown != nil {
 		t.Errorf("got %s, %v", stall, unknown)
 	}
 }
@@ -104,5 +104,18 @@ func TestNoConnectorInTroubleIsLeftOut(t *testing.T) {
 		if got := r.Detail + " | " + r.Try; !strings.Contains(got, want) {
 			t.Errorf("got %s, want %s", got, want)
 		}
+	}
+}
+
+func TestQueriesBesideABrokerAreUnknownWithoutAReport(t *testing.T) {
+	found := serviceSurvey{beside: []serviceHealth{{Name: "sql", Topic: "commands", place: "on node 1"}}}
+	if got := new(Cluster).findQueries(t.Context(), &client.Client{}, &found).check(); len(got) > 0 {
+		t.Errorf("without queries, got %v", got)
+	}
+
+	found.beside[0].Queries = make([]struct{}, 1)
+	got := new(Cluster).findQueries(t.Context(), &client.Client{}, &found).check()
+	if len(got) != 1 || !got[0].IsUnknown() || got[0].Try != allowReports {
+		t.Errorf("got %v", got)
 	}
 }

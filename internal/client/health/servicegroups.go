@@ -16,13 +16,8 @@ import (
 	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
-const (
-	// workersProtocolType is the protocol type of Connect's groups, with Klamm's workers and with Java's.
-	workersProtocolType = "connect"
-	// defaultWorkersGroup and defaultStatusTopic are for workers that do not publish their topics.
-	defaultWorkersGroup = "connect-cluster"
-	defaultStatusTopic  = "connect-status"
-)
+// workersProtocolType is the protocol type of Connect's groups, with Klamm's workers and with Java's.
+const workersProtocolType = "connect"
 
 // serviceGroups is what the groups with members say about the services. It shows which should have reports.
 type serviceGroups struct {
@@ -37,8 +32,7 @@ type serviceGroups struct {
 // workerGroup is a group of Connect workers. Klamm's workers publish the exported fields in their metadata and their assignment,
 // which are empty during a rebalance.
 type workerGroup struct {
-	name   string
-	Topics struct{ Config, Status string }
+	Topics struct{ Config string }
 	Slots  []workerSlot
 }
 
@@ -89,18 +83,13 @@ func findServiceGroups(ctx context.Context, cl *client.Client) (found serviceGro
 	}
 
 	for _, g := range response.Groups {
-		found.workers = append(found.workers, newWorkerGroup(g.Group, g.Members))
+		found.workers = append(found.workers, newWorkerGroup(g.Members))
 	}
 
 	return found
 }
 
-func newWorkerGroup(name string, members []kmsg.DescribeGroupsResponseGroupMember) workerGroup {
-	g := workerGroup{name: name}
-	if name == defaultWorkersGroup {
-		g.Topics.Status = defaultStatusTopic
-	}
-
+func newWorkerGroup(members []kmsg.DescribeGroupsResponseGroupMember) (g workerGroup) {
 	// Java's workers have a binary format, and leave the fields as they are.
 	for _, m := range members {
 		_ = json.Unmarshal(m.ProtocolMetadata, &g)

@@ -46,9 +46,10 @@ type serviceHealth struct {
 	Problem   string // "" if it works
 	Unknown   bool   // Problem says why its health is not known
 
-	// Topic has the connectors or the queries of a service beside a broker, and Queries says how those are doing there.
-	Topic   string
-	Queries []QueryState
+	// Topic has the service's connectors or queries.
+	Topic string
+	// Queries has an item for each query of a server beside a broker. Only their number counts: it shows a missing report.
+	Queries []struct{}
 
 	place string // such as "on node 1", or "" if it is not known
 	try   string // what to do if its health is not known
@@ -75,8 +76,8 @@ func (h serviceHealth) remedy() string {
 // serviceSurvey is what the brokers, the reports and the groups say about the services.
 type serviceSurvey struct {
 	named NamedServices
-	// beside is what the brokers say about the services in their processes, which is newer than any report and needs no right
-	// to write one.
+	// beside is what the brokers say about the services in their processes. It includes those that never report, and those
+	// that cannot because they have no access to the cluster.
 	beside []serviceHealth
 	missed unanswered
 	reported
@@ -84,6 +85,9 @@ type serviceSurvey struct {
 }
 
 // checkServices checks the services, their connectors and their queries, and leaves out each check that has nothing to look at.
+//
+// The state of a job comes from its service's report, or from a named service that does not report, such as Java's worker.
+// Groups and stored definitions only show which jobs exist: one that nobody runs is bad, and one without a report is unknown.
 //
 // It connects only to the brokers and to the named services. What else it knows comes from topics and groups, because the address
 // that some report or member gives out must not get the user's login.
@@ -149,11 +153,11 @@ func (f *serviceSurvey) isBeside(report reports.Report) bool {
 	})
 }
 
-// speaksFor reports whether the brokers or the reports account for the jobs of a named service. It then does not matter if the
-// service refuses the user, for example because her password is not sent without TLS.
+// speaksFor reports whether the reports account for the jobs of a named service. It then does not matter if the service refuses
+// the user, for example because her password is not sent without TLS.
 func (f *serviceSurvey) speaksFor(service, address string) bool {
 	if slices.ContainsFunc(f.beside, func(h serviceHealth) bool { return h.URL == strings.TrimRight(address, "/") }) {
-		return true
+		return true // if it has jobs and no report, their check says that
 	}
 	if service == "connect" && f.groups.hasOtherWorkers() { // the address may be theirs
 		return false

@@ -6,10 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/client/reports"
-	"github.com/klamm/klamm/internal/kafka/materialize"
 )
 
 // notableAge is the age from which a check mentions the cut of a view. That of a captured table is often a few seconds old.
@@ -27,40 +24,6 @@ type View struct {
 	RowErrors int64 `json:"rowErrors"`
 	// AgeMs is for how long its last cut has lacked changes of its inputs, or of their databases.
 	AgeMs int64 `json:"ageMs"`
-}
-
-// viewState reads the state of a view from the offsets of its group, if no server reports it.
-func viewState(ctx context.Context, cl *client.Client, stored reports.Stored) (QueryState, error) {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
-	defer cancel()
-
-	query := Query{ID: stored.Name, State: running}
-	offsets, err := materialize.FetchOffsets(ctx, cl.Admin, stored.Groups[0])
-	if err != nil {
-		return query.Summary(), err
-	}
-
-	member := materialize.Member{
-		Changelog: stored.OwnsPrefix + "view-changelog",
-		Result:    stored.Writes[0],
-		Inputs:    stored.Reads,
-		OwnGroup:  stored.Groups[0]+"-" == stored.OwnsPrefix,
-	}
-	progress := member.Progress(offsets)
-
-	query.Faults.UnreadableRecords = progress.Skipped
-	query.View = &View{
-		Name:       stored.View.Name,
-		Building:   !progress.Ready && progress.Errors == 0,
-		Lag:        -1,
-		StateBytes: progress.StateBytes,
-		RowErrors:  progress.Errors,
-	}
-	if progress.Failure != "" {
-		query.State = queryError
-	}
-
-	return query.Summary(), nil
 }
 
 // ViewDescription is a plain or materialized view as SHOW VIEWS describes it.

@@ -11,7 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/client/reports"
 )
 
-// The workers of these tests have no service.Monitor, so they stand for those that are older or may not report.
+// The workers of these tests have no service.Monitor, so they stand for those that may not report.
 
 // awaitHealth waits until the cluster's health, which is told no address, has some texts.
 func (c *cluster) awaitHealth(parts ...string) {
@@ -23,6 +23,22 @@ func (c *cluster) awaitHealth(parts ...string) {
 	})
 }
 
+// awaitReportedHealth is awaitHealth that reports for a worker.
+func (c *cluster) awaitReportedHealth(w worker, want string) {
+	c.t.Helper()
+	writer := reports.NewWriter(c.cl.Config, "connect", "test")
+	defer writer.Close()
+
+	until(c.t, func() (string, bool) {
+		own, _ := w.service.Report()
+		err := writer.Write(c.t.Context(), own)
+
+		report, _ := health.Check(c.t.Context(), c.cl, health.Options{})
+		text := fmt.Sprint(report, err)
+		return text, strings.Contains(text, want)
+	})
+}
+
 func TestHealthFindsWorkersAndTheirFailedConnectors(t *testing.T) {
 	c := newCluster(t, sink{put: func(sdk.SinkEnv, []sdk.Record) error { return errors.New("refused") }})
 	w := c.start("group.id=shop", "config.storage.topic=a", "status.storage.topic=b")
@@ -30,7 +46,7 @@ func TestHealthFindsWorkersAndTheirFailedConnectors(t *testing.T) {
 	c.awaitHealth("{services unknown connect: ", "{connectors unknown a worker does not report on connector out, ")
 
 	c.produce("in", "k=v")
-	c.awaitHealth("{connectors bad 1 of 1 connector has failed: out ")
+	c.awaitReportedHealth(w, "{connectors bad 1 of 1 connector has failed: out ")
 }
 
 func TestHealthFindsConnectorsThatNoWorkerRuns(t *testing.T) {
@@ -79,16 +95,5 @@ func TestHealthShowsTheLagOfASinkThatHangs(t *testing.T) {
 	w.put("out", "test.SinkConnector", "topics=in")
 	<-copied
 	c.produce("in", "l=w", "m=x")
-
-	// The worker of this test has no monitor, so the test reports for it.
-	writer := reports.NewWriter(c.cl.Config, "connect", "test")
-	defer writer.Close()
-	until(t, func() (string, bool) {
-		own, _ := w.service.Report()
-		err := writer.Write(t.Context(), own)
-
-		report, _ := health.Check(t.Context(), c.cl, health.Options{})
-		text := fmt.Sprint(report, err)
-		return text, strings.Contains(text, "{connectors ok none of 1 has failed; the sinks have lag 2 }")
-	})
+	c.awaitReportedHealth(w, "{connectors ok none of 1 has failed; the sinks have lag 2 }")
 }

@@ -48,7 +48,7 @@ func TestRecordsThatWaitForTheirTimeAreNeitherLagNorStuck(t *testing.T) {
 func TestHealthFindsAStalledSchedulerThatRunsAlone(t *testing.T) {
 	inBubble(t, 1, func(t *testing.T, f *fixture) {
 		f.createLater()
-		f.start(Options{})
+		s := f.start(Options{})
 		f.send(f.record(20 * time.Second))
 
 		// The pending record has no key.
@@ -58,7 +58,12 @@ func TestHealthFindsAStalledSchedulerThatRunsAlone(t *testing.T) {
 		time.Sleep(time.Minute)
 
 		f.explains(explain.Stuck, "has been due for 40")
-		if result := f.health(); result.Status != "bad" || !strings.Contains(result.Detail, "has been due for 40") {
+		if result := f.health(); !result.IsUnknown() {
+			t.Errorf("without a report: %+v", result)
+		}
+
+		f.report(s)
+		if result := f.health(); result.Status != "bad" || !strings.Contains(result.Detail, "cannot deliver its records on time") {
 			t.Errorf("%+v", result)
 		}
 	})

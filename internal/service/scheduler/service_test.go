@@ -23,6 +23,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/delays"
 	"github.com/klamm/klamm/internal/client/health"
+	"github.com/klamm/klamm/internal/client/reports"
 	"github.com/klamm/klamm/internal/kafka/kgotxn"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/delay"
@@ -230,6 +231,16 @@ func (f *fixture) pending() *delays.Pending {
 	return found
 }
 
+// report writes the report of a scheduler once, as its monitor would.
+func (f *fixture) report(s *scheduler) {
+	f.t.Helper()
+	writer := reports.NewWriter(f.cl.Config, "scheduler", "test")
+	defer writer.Close()
+
+	own, _ := s.Report()
+	f.check(writer.Write(f.t.Context(), own))
+}
+
 func (f *fixture) health() health.Result {
 	f.t.Helper()
 	report, err := health.Check(f.t.Context(), f.cl, health.Options{})
@@ -287,6 +298,7 @@ func TestRecordsArriveOnTimeAsTheyWereSent(t *testing.T) {
 			starts, _ := f.cl.Admin.ListStartOffsets(ctx, later)
 			return starts[later][0].Offset+starts[later][1].Offset == 5
 		})
+		f.report(s)
 		if result := f.health(); result.Status != "ok" || f.pending().Records != 0 {
 			t.Errorf("%+v, %+v", result, f.pending())
 		}

@@ -224,7 +224,7 @@ func TestAServiceThatMayNotReportKeepsWorkingAndHealthSaysSo(t *testing.T) {
 	}
 
 	report := s.awaitHealth(`{services unknown sql: .*does not report.* write topic _klamm_reports`,
-		`{queries unknown no SQL server reports on queries .*, so dropped rows and lag would not show`)
+		`{queries unknown no SQL server reports on queries .*, so failures, dropped rows and lag would not show`)
 	if err := report.Err(); err != nil {
 		t.Errorf("the cluster was healthy in 0.6, and now: %v", err)
 	}

@@ -85,10 +85,11 @@ func TestEveryServerShowsTheStatusOfAView(t *testing.T) {
 		s.want(queries[0].Trouble(), "has 1 row with errors, so view PARTS cannot be read")
 	}
 
-	c.awaitHealth("view PARTS cannot be read") // from the view's group
+	c.awaitHealth("{queries unknown no SQL server reports on query ")
 	for _, s := range servers {
 		c.publish(s)
 	}
+	c.awaitHealth("view PARTS cannot be read")
 
 	servers[0].run("INSERT INTO stock VALUES (1, 'a', 3)")
 	c.awaitHealth("none of 1 has failed; 1 materialized view with ")
