@@ -77,9 +77,14 @@ func TestReadChargesForResponsesAndForWhatTheyExpandTo(t *testing.T) {
 }
 
 func TestReadersOfMoreThanTheBudgetGetEachRecordInOrder(t *testing.T) {
+	t.Run("small responses that expand", func(t *testing.T) { readBeyondTheBudget(t, kgo.ZstdCompression()) })
+	t.Run("responses that fill the budget", func(t *testing.T) { readBeyondTheBudget(t, kgo.NoCompression()) })
+}
+
+func readBeyondTheBudget(t *testing.T, codec kgo.CompressionCodec) {
 	const readers, partitions, count = 12, 3, 600
 	cl := testclient.Connect(t, apptest.Broker(t),
-		kgo.ProducerBatchCompression(kgo.ZstdCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		kgo.ProducerBatchCompression(codec), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if _, err := cl.Admin.CreateTopic(t.Context(), partitions, 1, nil, "logs"); err != nil {
 		t.Fatal(err)
 	}
