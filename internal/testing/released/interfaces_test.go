@@ -36,6 +36,8 @@ var obsolete = map[string]string{
 	"event streams_state_lost":            "the application stops instead",
 	"event streams_state_without_offsets": "the application stops instead",
 
+	"go streams.Materialize func(materialize.Options) (*Builder)": "its argument was internal, so no program could call it",
+
 	"json overlooked": "the default scope leaves out no topic",
 
 	"json column":     pullPlansOnly,
