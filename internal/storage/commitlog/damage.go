@@ -135,6 +135,10 @@ func (ss *segmentStore) measure(s *segment, w *walker, reason error) (*Damage, e
 		return nil, err
 	}
 
+	if stored < size { // what is left does not end where the segment did
+		facts.lastEnd = -1
+	}
+
 	d := &Damage{From: w.off, To: facts.end, Path: ss.path(s.LogName()), Position: w.pos, reason: reason, seg: s}
 	v := ss.d.walk(w.f, w.pos, w.off, min(size, stored), 64<<10)
 	v.facts = facts
@@ -207,6 +211,10 @@ func (w *walker) belongs() (bool, error) {
 			return false, err
 		}
 		v.next(b)
+	}
+
+	if v.pos == w.end && w.facts.lastEnd >= 0 && v.off != w.facts.lastEnd { // a lowered offset leaves no gap before it
+		return false, nil
 	}
 	return !indexed || v.off <= offset && (v.pos == stop || v.pos == w.end), nil
 }

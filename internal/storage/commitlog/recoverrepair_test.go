@@ -255,3 +255,30 @@ func TestARaisedOffsetBeforeOtherDamageIsNoGap(t *testing.T) {
 		}
 	}
 }
+
+func TestAChangedOffsetAtTheEndOfASegmentDoesNotHideOtherDamage(t *testing.T) {
+	const offsetByte, lengthByte, recordByte = 7, 8, 70
+
+	for name, spoil := range map[string]func(a *agedLog, first SegmentInfo, batchBytes, batches int64){
+		"raised to that of the damaged last batch": func(a *agedLog, first SegmentInfo, batchBytes, batches int64) {
+			change(t, a.mem, first.Path, first.Size-2*batchBytes+offsetByte, func(byte) byte { return byte(batches - 1) })
+			change(t, a.mem, first.Path, first.Size-batchBytes+lengthByte, flip(1))
+		},
+		"lowered to that of a damaged batch": func(a *agedLog, first SegmentInfo, batchBytes, batches int64) {
+			change(t, a.mem, first.Path, first.Size-3*batchBytes+recordByte, flip(0))
+			change(t, a.mem, first.Path, first.Size-batchBytes+offsetByte, func(byte) byte { return byte(batches - 3) })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			all, history := filledReplicas(t)
+			a, batchBytes := all[0], int64(len(history[0]))
+			first := a.l.Segments()[0]
+			spoil(a, first, batchBytes, first.Size/batchBytes)
+
+			must(t, a.l.Repair(t.Context(), onlyDamage(t, a), []Source{sourceOf(all[1])}))
+			if !bytes.Equal(readAll(t, a.l), slices.Concat(history...)) {
+				t.Errorf("the log differs, and has the damage %v", a.l.Damage())
+			}
+		})
+	}
+}

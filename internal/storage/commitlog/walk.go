@@ -174,8 +174,8 @@ func (w *walker) next(b record.Batch) {
 
 // follows returns what is wrong with the offsets of the batch b at the current position. Offsets
 // increase, and a log cleaner may have left a gap. The CRC does not cover the base offset, so a gap
-// counts only if the next batch agrees with it. Without an intact header there, it has to agree with end,
-// the offset where the segment ends, unless that is -1.
+// counts only if the next batch agrees with it. Without an intact header there, b has to be the last batch, and agree
+// with end, the offset where the segment ends, unless that is -1.
 func (w *walker) follows(b record.Batch, end int64) error {
 	base, next := b.BaseOffset(), b.NextOffset()
 	switch {
@@ -187,9 +187,19 @@ func (w *walker) follows(b record.Batch, end int64) error {
 	v := w.behind(b)
 	defer v.close()
 
-	c, err := v.header()
-	alone := err == io.EOF || isBad(err)
-	if alone && end >= 0 && next != end || err == nil && c.BaseOffset() < next && c.BaseOffset() >= w.off {
+	agrees := true
+	switch c, err := v.header(); {
+	case err == nil:
+		agrees = c.BaseOffset() >= next || c.BaseOffset() < w.off // in the second case, that batch is wrong
+	case end < 0:
+	case err == io.EOF:
+		agrees = next == end
+	case isBad(err): // b can only be the last batch if prepared space follows, and only recovery walks into that
+		written, _ := v.written()
+		agrees = next == end && w.facts.lastEnd < 0 && written == v.pos
+	}
+
+	if !agrees {
 		return outOfOrder(b, w.off)
 	}
 	return nil
