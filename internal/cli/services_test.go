@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/service/services"
+	"github.com/klamm/klamm/internal/testing/testcluster"
 )
 
 // devWithServices is klamm dev with known addresses.
@@ -127,9 +128,10 @@ func TestHealthKnowsTheQueriesOfAServerBesideABroker(t *testing.T) {
 	d.mustRun("produce e --file " + script) // no line of it is JSON
 	d.awaitPage("http://"+d.node+"/metrics", 200, "klamm_sql_skipped_records_total 3")
 
-	if out := d.mustRun("cluster health"); !strings.Contains(out, "has skipped 3 unreadable records") {
-		t.Error(out)
-	}
+	// The count comes with the server's next report.
+	testcluster.Until(t, "health has the skipped records", func(context.Context) bool {
+		return strings.Contains(d.mustRun("cluster health"), "has skipped 3 unreadable records")
+	})
 }
 
 func TestHealthAsksTheServicesThatTheUserNames(t *testing.T) {
