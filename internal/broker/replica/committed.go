@@ -20,7 +20,7 @@ func (p *Partition) checkTruncation(at position, to int64) error {
 	s := p.proposer.s
 	image := s.latestImage()
 	m, ok := p.in(image)
-	if !ok || !image.TracksUncleanElections() {
+	if !ok {
 		return nil
 	}
 	if m.LeaderEpoch != at.leaderEpoch {

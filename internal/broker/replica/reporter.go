@@ -84,9 +84,6 @@ func (r *reporter) collect() (reports []wire.ReplicaReport) {
 		}
 	}
 
-	if len(reports) > 0 && !r.s.latestImage().ReadsLargeFields() {
-		return wire.PortableReports(reports)
-	}
 	return reports
 }
 

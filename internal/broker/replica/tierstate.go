@@ -120,7 +120,7 @@ func (t *tierState) requireStart(state *isr.State, b commitlog.Bounds) {
 	case s.entry != nil && s.entry.Phase == metadata.TierCopying && b.Start <= s.entry.Start:
 		state.Require(s.entry.Start)
 	case s.entry == nil && (!o.Delete || o.RetentionMs < 0 && o.RetentionBytes < 0):
-		// No retention explains a later start. The log is an old copy, or release 0.5 has turned tiering off.
+		// No retention explains a later start. The log is an old copy, or its tiering was turned off without the phases.
 		state.Require(b.Start)
 	}
 }

@@ -31,7 +31,7 @@ type saturatedDir struct {
 }
 
 // CheckDiskLoad warns of disks that have held producers up for most of the last minute. It returns nothing if there are none.
-// Apache Kafka and Klamm up to 0.6 report none.
+// Apache Kafka reports none.
 func CheckDiskLoad(ctx context.Context, cl *client.Client, brokers []int32) []Result {
 	found, missed := askEach(ctx, brokers, func(ctx context.Context, id int32) ([]saturatedDir, error) {
 		dirs, err := logdirs.Field[saturation.Dir](ctx, cl, id, tagged.Saturation)

@@ -46,7 +46,7 @@ func Forget(ids []wire.UUID) *wire.DeleteTopicsRequest {
 func deletionRecord(img *metadata.Image, env *Env, t *metadata.Topic, by string, forGood bool) (*wire.RemoveTopicRecord, int64) {
 	keep := env.Keys.Int64(config.Broker, KeyDeleteRetention, env.layers(img, nil))
 	partial := img.Backup().Loading(t.ID) // its logs have only a part of a restore point
-	if forGood || keep <= 0 || isGrowing(t.Name) || partial || !everyReplica(img, t, keepsDeleted) {
+	if forGood || keep <= 0 || isGrowing(t.Name) || partial {
 		return &wire.RemoveTopicRecord{TopicId: t.ID}, 0
 	}
 	now := env.Now.UnixMilli()
@@ -62,22 +62,6 @@ func isGrowing(topic string) bool {
 		}
 	}
 	return false
-}
-
-func everyReplica(img *metadata.Image, t *metadata.Topic, is func(*metadata.Broker) bool) bool {
-	for _, p := range t.Partitions {
-		for _, id := range p.Replicas {
-			if b := img.Broker(id); b != nil && !is(b) {
-				return false
-			}
-		}
-	}
-	return true
-}
-
-// keepsDeleted reports whether the broker's release keeps the logs of deleted topics.
-func keepsDeleted(b *metadata.Broker) bool {
-	return rangeOf(b.Features, metadata.DeletedFeature).Max > 0
 }
 
 // unrestorable returns the records that forget deleted topics whose time is over, or that are too many. next is when the time
@@ -196,7 +180,7 @@ func (c *creation) restorePartition(old *metadata.DeletedTopic, n int) (*wire.Pa
 		in := slices.Contains(was.ISR, id) || len(was.ISR) == 0 && slices.Contains(was.ELR, id)
 		lastKnown := len(was.ISR)+len(was.ELR) == 0 && slices.Contains(was.LastKnownELR, id) && b.Reports() // its log can be compared
 		switch {
-		case !in && !lastKnown || lost || !b.Active() || !keepsDeleted(b):
+		case !in && !lastKnown || lost || !b.Active():
 		case in && b.Epoch < old.Offset:
 			k.rank = complete
 		default:

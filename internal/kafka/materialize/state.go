@@ -41,7 +41,7 @@ func (s *State) ScanBackward(from, to []byte, each func(key, value []byte) bool)
 	})
 }
 
-// Mark returns the program's note about its state. It is empty if release 0.6 has written the last checkpoint.
+// Mark returns the program's note about its state. It is empty in an old checkpoint.
 func (s *State) Mark() string { return s.ledger.Mark }
 
 // SetMark changes that note, with the next checkpoint.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/klamm/klamm/internal/foundation/code"
-	"github.com/klamm/klamm/internal/protocol/releases"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -30,7 +29,3 @@ func parseLimited(b []byte) (Record, error) {
 	}
 	return parseRecord(b, wire.NewDecoder)
 }
-
-// ReadsLargeFields reports whether all nodes read tagged fields beyond tagged.MaxPortableBytes. That came with the same
-// release as points.PartsLevel, which need not be finalized.
-func (i *Image) ReadsLargeFields() bool { return i.allSupport(releases.BackupFeature, 2) }

@@ -13,7 +13,7 @@ import (
 )
 
 // DeletedFeature is the name by which brokers say in their registration that they keep the logs of deleted topics. It is never
-// finalized.
+// finalized, and only a controller of releases.Oldest looks for it.
 const DeletedFeature = "klamm.deleted.topics"
 
 // DeletedTopic is a topic that was deleted and can be restored.

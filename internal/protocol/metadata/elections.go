@@ -27,9 +27,6 @@ func (b *Broker) Reports() bool {
 	return slices.ContainsFunc(b.Features, func(f FeatureRange) bool { return f.Name == ReportsFeature })
 }
 
-// TracksUncleanElections reports whether all nodes keep Partition.UncleanEpoch. Otherwise it may miss an election.
-func (i *Image) TracksUncleanElections() bool { return i.allSupport(ReportsFeature, 0) }
-
 // tags returns the fields of a partition that Kafka's PartitionRecord lacks, or nil if they have their zero values.
 func (p *Partition) tags() *wire.Tags {
 	var fields []wire.Tag

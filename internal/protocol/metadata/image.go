@@ -381,23 +381,3 @@ func (p Partition) Equal(q Partition) bool {
 		p.PlacedAt == q.PlacedAt && p.PlacedBy == q.PlacedBy && p.Wanted == q.Wanted &&
 		p.Truncations == q.Truncations && p.Placement.Equal(q.Placement)
 }
-
-// allSupport reports whether all brokers and controllers have registered with a feature, up to that level at least.
-func (i *Image) allSupport(feature string, level int16) bool {
-	ofBroker := func(f FeatureRange) bool { return f.Name == feature && f.Max >= level }
-	for b := range allItems(&i.brokers) {
-		if !slices.ContainsFunc(b.Features, ofBroker) {
-			return false
-		}
-	}
-
-	ofController := func(f wire.RegisterControllerRecordControllerFeature) bool {
-		return f.Name == feature && f.MaxSupportedVersion >= level
-	}
-	for c := range allItems(&i.controllers) {
-		if !slices.ContainsFunc(c.Features, ofController) {
-			return false
-		}
-	}
-	return true
-}

@@ -1,10 +1,7 @@
 package wire
 
 import (
-	"bytes"
-	"cmp"
 	"encoding/binary"
-	"slices"
 
 	"github.com/klamm/klamm/internal/protocol/tagged"
 )
@@ -37,15 +34,6 @@ type ReplicaReport struct {
 	LastEpoch          int32
 	End, HighWatermark int64
 	Status             ReplicaStatus
-}
-
-// PortableReports returns as many reports as a controller of release 0.6 or earlier can read. They are those of the lowest
-// partitions, so that all replicas of a partition report at the same time. The others follow once these have leaders.
-func PortableReports(reports []ReplicaReport) []ReplicaReport {
-	slices.SortFunc(reports, func(a, b ReplicaReport) int {
-		return cmp.Or(bytes.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Partition, b.Partition))
-	})
-	return reports[:min(len(reports), tagged.MaxPortableBytes/binary.Size(ReplicaReport{}))]
 }
 
 // NewReplicaReports returns a request that replaces all earlier reports of a broker. It is an AlterPartition request

@@ -81,16 +81,3 @@ func TestEachOfManyPartitionsHasAnOwnField(t *testing.T) {
 		}
 	}
 }
-
-func TestOlderControllersGetTheReportsOfTheLowestPartitions(t *testing.T) {
-	var all []ReplicaReport
-	for partition := int32(1337); partition >= 0; partition-- {
-		all = append(all, ReplicaReport{Partition: partition})
-	}
-
-	sent := PortableReports(all)
-	field, _ := NewReplicaReports(1, 1, sent).Tags.Field(tagged.ReplicaReports)
-	if len(field) > tagged.MaxPortableBytes || len(sent) != 1337 || sent[1336].Partition != 1336 {
-		t.Errorf("%d reports take %d bytes", len(sent), len(field))
-	}
-}

@@ -110,7 +110,7 @@ func (s *session) firstSize(ctx context.Context, source *task.Source, topic stri
 		}
 	}
 
-	if withOffsets > 0 { // they are from Java or 0.4
+	if withOffsets > 0 { // they are from Java, or old
 		return withOffsets, nil
 	}
 

@@ -33,7 +33,7 @@ type subscription struct {
 	// Claimed are the active tasks that the member may be running. No other member gets them before it has joined without them.
 	Claimed []task.ID
 	Standby []task.ID
-	// Placement is what the member wants to do with the task of a view or a pool. It is nil from release 0.6.
+	// Placement is what the member wants to do with the task of a view or a pool. It may be nil.
 	Placement *materialize.Placement
 }
 
