@@ -22,7 +22,7 @@ const (
 // ErrAssertion is wrapped by the error of an ASSERT that does not hold.
 var ErrAssertion = errors.New("the assertion has failed")
 
-func (x *execution) assert(s *syntax.Assert) (Result, error) {
+func (x *inspector) assert(s *syntax.Assert) (Result, error) {
 	l, probe := x.newListing("assert_topic", "assertion"), x.probeTopic
 	if l.entity["topicName"] = s.Topic; s.Topic == "" {
 		l, probe = x.newListing("assert_schema", "assertion"), x.probeSchema
@@ -50,7 +50,7 @@ func orNil[T comparable](v T) any {
 }
 
 // probeTopic reports whether a topic exists as an assertion describes it, and says what it has found.
-func (x *execution) probeTopic(s *syntax.Assert) (exists bool, finding string, err error) {
+func (x *inspector) probeTopic(s *syntax.Assert) (exists bool, finding string, err error) {
 	with := plan.ReadWith(s.With, "PARTITIONS", "REPLICAS")
 	partitions, replicas := with.Number("PARTITIONS", 1, math.MaxInt32), with.Number("REPLICAS", 1, math.MaxInt16)
 	if with.Err != nil {
@@ -65,7 +65,7 @@ func (x *execution) probeTopic(s *syntax.Assert) (exists bool, finding string, e
 }
 
 // probeSchema is probeTopic for a schema.
-func (x *execution) probeSchema(s *syntax.Assert) (exists bool, finding string, err error) {
+func (x *inspector) probeSchema(s *syntax.Assert) (exists bool, finding string, err error) {
 	registry := x.Cluster.Registry()
 	if registry == nil {
 		return false, "", format.ErrNoRegistry

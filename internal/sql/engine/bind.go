@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -14,7 +13,7 @@ import (
 )
 
 // bind checks the query of a new view, and returns the view with its columns and with what its names mean.
-func (x *execution) bind(s *syntax.CreateView) (*catalog.View, error) {
+func (x *resolver) bind(s *syntax.CreateView) (*catalog.View, error) {
 	v := &catalog.View{
 		Name:         s.Name.Value,
 		Kind:         s.Kind,
@@ -47,7 +46,7 @@ func (x *execution) bind(s *syntax.CreateView) (*catalog.View, error) {
 	return v, nameColumns(v, s)
 }
 
-func (x *execution) inputOf(source *plan.Source, pos syntax.Pos) catalog.Input {
+func (x *resolver) inputOf(source *plan.Source, pos syntax.Pos) catalog.Input {
 	if source.Inferred || x.catalog.KindOf(source.Name) == "" {
 		return catalog.Input{Pos: pos, Undeclared: source}
 	}
@@ -78,8 +77,8 @@ func nameColumns(v *catalog.View, s *syntax.CreateView) error {
 }
 
 // resolveView is resolve for a plain view. The reader needs the rights to its inputs.
-func (x *execution) resolveView(v *catalog.View) (*plan.Source, error) {
-	if err := x.checkVisible(v); err != nil {
+func (x *resolver) resolveView(v *catalog.View) (*plan.Source, error) {
+	if err := x.guard.checkVisible(v); err != nil {
 		return nil, err
 	}
 
@@ -105,20 +104,6 @@ func (x *execution) resolveView(v *catalog.View) (*plan.Source, error) {
 	return source, nil
 }
 
-// checkVisible refuses a user who may not describe all topics of a view. Other errors could reveal its definition.
-func (x *execution) checkVisible(v *catalog.View) error {
-	for _, topic := range x.catalog.TopicsOf(v.Name) {
-		switch _, err := x.Cluster.Topic(x.ctx, topic); {
-		case errors.Is(err, ErrForbidden):
-			return fmt.Errorf("you may not use %s: %w; ask for the right to read its topics", v.Noun(), ErrForbidden)
-		case err != nil && !errors.Is(err, ErrNoTopic):
-			return err
-		}
-	}
-
-	return nil
-}
-
 // viewSource returns a source with the name and the columns of a plain view.
 func viewSource(v *catalog.View) *plan.Source {
 	source := &plan.Source{Name: v.Name, Kind: syntax.View}
@@ -130,7 +115,7 @@ func viewSource(v *catalog.View) *plan.Source {
 }
 
 // resolveInput is resolve for a name in the query of a view.
-func (x *execution) resolveInput(v *catalog.View, name syntax.Name) (*plan.Source, int32, error) {
+func (x *resolver) resolveInput(v *catalog.View, name syntax.Name) (*plan.Source, int32, error) {
 	var in catalog.Input
 	if i := slices.IndexFunc(v.Inputs, func(in catalog.Input) bool { return in.Pos == name.Pos }); i >= 0 {
 		in = v.Inputs[i]
@@ -140,7 +125,7 @@ func (x *execution) resolveInput(v *catalog.View, name syntax.Name) (*plan.Sourc
 	case in.Undeclared != nil && !in.Undeclared.Inferred && in.Undeclared.Topic == x.ProcessingLog.Topic:
 		return x.resolveProcessingLog()
 	case in.Undeclared != nil:
-		t, err := x.authorize(in.Undeclared.Topic, kmsg.ACLOperationRead)
+		t, err := x.guard.authorize(in.Undeclared.Topic, kmsg.ACLOperationRead)
 		return in.Undeclared, t.Partitions, err
 	case x.catalog.KindOf(in.Name) == "":
 		return nil, 0, name.Pos.Errorf("the catalog lacks its input %s; upgrade this server, or replace the view",

@@ -11,8 +11,8 @@ import (
 )
 
 // describeCaptured implements plan.Planner.DescribeCaptured.
-func (x *execution) describeCaptured(topic string) (format.Captured, error) {
-	if _, err := x.authorize(topic, kmsg.ACLOperationRead); errors.Is(err, ErrNoTopic) {
+func (x *resolver) describeCaptured(topic string) (format.Captured, error) {
+	if _, err := x.guard.authorize(topic, kmsg.ACLOperationRead); errors.Is(err, ErrNoTopic) {
 		return format.Captured{}, nil
 	} else if err != nil {
 		return format.Captured{}, err
@@ -22,7 +22,7 @@ func (x *execution) describeCaptured(topic string) (format.Captured, error) {
 }
 
 // sampleCaptured finds the table behind a topic from some of its events.
-func (x *execution) sampleCaptured(topic string) (format.Captured, error) {
+func (x *resolver) sampleCaptured(topic string) (format.Captured, error) {
 	scratch := budget.FromContext(x.ctx).Child()
 	defer scratch.Close()
 

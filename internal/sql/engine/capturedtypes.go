@@ -59,7 +59,7 @@ func deviationOf(databaseType string) deviation {
 
 // checkCapturedTypes refuses a plan that uses a captured column in a way in which its database would give another answer.
 // ksqlDB's dialect only warns, and so does an interval, which is right unless it has months.
-func (x *execution) checkCapturedTypes(p *plan.Plan) error {
+func (x *resolver) checkCapturedTypes(p *plan.Plan) error {
 	if !slices.ContainsFunc(p.Sources(), func(s *plan.Source) bool { return s.HasChangeEvents() || s.Materialized }) {
 		return nil
 	}
@@ -99,7 +99,7 @@ func (x *execution) checkCapturedTypes(p *plan.Plan) error {
 }
 
 // capturedOrigins returns the captured columns whose values a column has, also through materialized views.
-func (x *execution) capturedOrigins(column plan.SourceColumn) (origins []plan.SourceColumn) {
+func (x *resolver) capturedOrigins(column plan.SourceColumn) (origins []plan.SourceColumn) {
 	if column.Source.HasChangeEvents() {
 		return []plan.SourceColumn{column}
 	}
@@ -126,7 +126,7 @@ type knownTypes struct {
 
 // databaseTypes returns what the connector says about the columns of a topic, or else what the events' schema shows. It
 // returns nothing after an error, which the query will meet too.
-func (x *execution) databaseTypes(topic string) map[string]string {
+func (x *resolver) databaseTypes(topic string) map[string]string {
 	cache := &x.Engine.captures
 	cache.mu.Lock()
 	maps.DeleteFunc(cache.types, func(_ string, known knownTypes) bool { return time.Now().After(known.expires) })

@@ -55,8 +55,13 @@ func hasStatus(err error, status int) bool {
 	return ok && refusal.status == status
 }
 
+// connectorStatements passes the statements about connectors on to Connect.
+type connectorStatements struct {
+	*attempt
+}
+
 // callConnect sends a request to Connect. body and answer may be nil.
-func (x *execution) callConnect(method, path string, body, answer any) error {
+func (x *connectorStatements) callConnect(method, path string, body, answer any) error {
 	if x.Connect.URL == "" {
 		return errors.New("no Connect worker is configured; set ksql.connect.url for the SQL server, or use klamm connect")
 	}
@@ -96,7 +101,7 @@ func connectorPath(name syntax.Name) string { return "/connectors/" + url.PathEs
 
 // findConnector returns the name as the worker has it, or unchanged if the worker has no such connector. The standard dialect
 // finds connectors as it finds topics. In ksqlDB's, a name is exact.
-func (x *execution) findConnector(name syntax.Name) (syntax.Name, error) {
+func (x *connectorStatements) findConnector(name syntax.Name) (syntax.Name, error) {
 	if !x.planner.Standard || name.Quoted {
 		return name, nil
 	}
@@ -117,7 +122,7 @@ func (x *execution) findConnector(name syntax.Name) (syntax.Name, error) {
 	return name, nil
 }
 
-func (x *execution) createConnector(s *syntax.CreateConnector) (Result, error) {
+func (x *connectorStatements) createConnector(s *syntax.CreateConnector) (Result, error) {
 	name, err := x.findConnector(s.Name)
 	if err != nil {
 		return nil, err
@@ -144,7 +149,7 @@ func (x *execution) createConnector(s *syntax.CreateConnector) (Result, error) {
 	return l.with("info", info)
 }
 
-func (x *execution) dropConnector(s *syntax.DropConnector) (Result, error) {
+func (x *connectorStatements) dropConnector(s *syntax.DropConnector) (Result, error) {
 	name, err := x.findConnector(s.Name)
 	if err != nil {
 		return nil, err
@@ -180,7 +185,7 @@ type connectorInfo struct {
 	} `json:"config"`
 }
 
-func (x *execution) showConnectors(only string) (Result, error) {
+func (x *connectorStatements) showConnectors(only string) (Result, error) {
 	var connectors map[string]struct {
 		Status connectorStatus
 		Info   connectorInfo
@@ -202,7 +207,7 @@ func (x *execution) showConnectors(only string) (Result, error) {
 	return l.with("connectors", entries)
 }
 
-func (x *execution) showPlugins() (Result, error) {
+func (x *connectorStatements) showPlugins() (Result, error) {
 	var plugins []struct{ Class, Type, Version string }
 	if err := x.callConnect(http.MethodGet, "/connector-plugins", nil, &plugins); err != nil {
 		return nil, err
@@ -215,7 +220,7 @@ func (x *execution) showPlugins() (Result, error) {
 	return l.with("connectorsPlugins", entries)
 }
 
-func (x *execution) describeConnector(name syntax.Name) (Result, error) {
+func (x *connectorStatements) describeConnector(name syntax.Name) (Result, error) {
 	name, err := x.findConnector(name)
 	if err != nil {
 		return nil, err

@@ -2,12 +2,10 @@ package engine
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/klamm/klamm/internal/client/records"
-	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/sqlstate"
@@ -27,7 +25,7 @@ func wholeTables(p *plan.Plan) []*plan.Source {
 }
 
 // checkTablesAreWhole is checkWhole for a query that is about to start.
-func (x *execution) checkTablesAreWhole(p *plan.Plan) error {
+func (x *resolver) checkTablesAreWhole(p *plan.Plan) error {
 	var tables []*plan.Source
 	var spans []records.Span
 	for _, table := range wholeTables(p) {
@@ -76,28 +74,4 @@ func checkWhole(ctx context.Context, cluster Cluster, tables []*plan.Source, spa
 func losesRows(ctx context.Context, cluster Cluster, table *plan.Source) bool {
 	policy, _ := cluster.TopicConfig(ctx, table.Topic, "cleanup.policy")
 	return strings.Contains(policy, "delete") && (table.HasChangeEvents() || !strings.Contains(policy, "compact"))
-}
-
-// acceptLostRecords lets queries read a table without the records that its topic has lost so far.
-func (x *execution) acceptLostRecords(old *plan.Source) (Result, error) {
-	if err := x.authorizeChange(old); err != nil {
-		return nil, err
-	}
-
-	spans, err := x.Cluster.Spans(x.ctx, old.Topic, exec.Everything())
-	if err != nil {
-		return nil, err
-	}
-	if checkWhole(x.ctx, x.Cluster, []*plan.Source{old}, spans) == nil {
-		return unchanged("%s has no errors to skip", old.Noun())
-	}
-
-	table := *old
-	table.Accepted = nil
-	for _, s := range spans {
-		table.Accepted.Set(s.Topic, s.Partition, s.First)
-	}
-
-	status := catalog.Status{Message: fmt.Sprintf("Table %s goes on without its lost records.", syntax.Spell(table.Name))}
-	return x.commit(string(table.Kind), table.Name, "alter", status, catalog.Put(catalog.SourceRecord, table.Name, &table))
 }

@@ -12,20 +12,20 @@ import (
 )
 
 // describeSource describes a declared source, or else a topic as a query would read it.
-func (x *execution) describeSource(s *syntax.Describe) (Result, error) {
-	c, err := x.visible()
+func (x *inspector) describeSource(s *syntax.Describe) (Result, error) {
+	c, err := x.guard.visible()
 	if err != nil {
 		return nil, err
 	}
 
 	name := s.Name
-	if err := x.localize(&name); err != nil {
+	if err := x.names.localize(&name); err != nil {
 		return nil, err
 	}
 
 	source := c.Sources[name.Value]
 	if source == nil {
-		if source, _, err = x.resolve(s.Name); err != nil {
+		if source, _, err = x.resolver.resolve(s.Name); err != nil {
 			return nil, err
 		}
 	}
@@ -135,7 +135,7 @@ func roleOf(s *plan.Source, c plan.Column) string {
 }
 
 // sourceEntity describes a source with the queries of a catalog.
-func (x *execution) sourceEntity(c *catalog.Catalog, s *plan.Source, extended bool) object {
+func (x *inspector) sourceEntity(c *catalog.Catalog, s *plan.Source, extended bool) object {
 	readers, writers := c.QueriesOf(s.Name)
 	read, written, constraints := []object{}, []object{}, []string{}
 	var statistics []string
@@ -169,7 +169,7 @@ func windowType(w *plan.KeyWindow) any {
 	return w.Kind
 }
 
-func (x *execution) fieldEntities(columns []plan.Column) []object {
+func (x *inspector) fieldEntities(columns []plan.Column) []object {
 	fields := []object{}
 	for _, c := range columns {
 		x.meter.Hold(entityCopies * (len(c.Name) + c.Type.Size()))
@@ -204,7 +204,7 @@ func schemaEntity(t types.Type) object {
 	return entity
 }
 
-func (x *execution) describeFunction(name syntax.Name) (Result, error) {
+func (x *inspector) describeFunction(name syntax.Name) (Result, error) {
 	f := x.Functions.Lookup(strings.ToUpper(name.Value))
 	if f == nil {
 		advice := syntax.Suggest(name.Value, x.Functions.Names(), "SHOW FUNCTIONS lists them")

@@ -19,7 +19,7 @@ import (
 )
 
 // dropSource drops streams, tables or views, all or none.
-func (x *execution) dropSource(s *syntax.DropSource) (Result, error) {
+func (x *definitions) dropSource(s *syntax.DropSource) (Result, error) {
 	names, err := x.namesToDrop(s)
 	if err != nil {
 		return nil, err
@@ -34,7 +34,7 @@ func (x *execution) dropSource(s *syntax.DropSource) (Result, error) {
 	if len(dependents) > 0 && !s.Cascade {
 		needed := names[slices.IndexFunc(names, dependents[0].Reads)]
 		return nil, pos.Failf(sqlstate.DependentObjectsStillExist,
-			"views depend on %s: %s; drop them first, or add CASCADE", x.nounOf(needed), nouns)
+			"views depend on %s: %s; drop them first, or add CASCADE", x.names.nounOf(needed), nouns)
 	}
 	for _, v := range dependents {
 		names = append(names, v.Name)
@@ -56,7 +56,7 @@ func (x *execution) dropSource(s *syntax.DropSource) (Result, error) {
 	}
 
 	status := catalog.Status{Message: strings.Join(client.Map(names, x.droppedMessage), " ")}
-	result, err := x.commit(entityOf(s.Kind), names[0], "drop", status, records...)
+	result, err := x.writer.commit(entityOf(s.Kind), names[0], "drop", status, records...)
 	if err != nil {
 		return nil, err
 	}
@@ -66,10 +66,10 @@ func (x *execution) dropSource(s *syntax.DropSource) (Result, error) {
 }
 
 // namesToDrop returns the names of a statement that exist, and warns about the others.
-func (x *execution) namesToDrop(s *syntax.DropSource) (names []string, err error) {
+func (x *definitions) namesToDrop(s *syntax.DropSource) (names []string, err error) {
 	for _, name := range s.Names {
 		if s.Kind.IsView() {
-			name = x.stored(name)
+			name = x.names.stored(name)
 		}
 
 		switch isMissing := x.catalog.KindOf(name.Value) == ""; {
@@ -80,7 +80,7 @@ func (x *execution) namesToDrop(s *syntax.DropSource) (names []string, err error
 		case isMissing && s.IfExists:
 			x.warn(syntax.Spell(name.Value) + " does not exist")
 		case !slices.Contains(names, name.Value):
-			if err := x.checkChange(name, s.Kind); err != nil {
+			if err := x.names.checkChange(name, s.Kind); err != nil {
 				return nil, err
 			}
 			names = append(names, name.Value)
@@ -113,7 +113,7 @@ func without(c *catalog.Catalog, names []string) (rest *catalog.Catalog, records
 
 // checkUnused refuses to drop what a remaining query uses. CASCADE does not end those, because their results may
 // have rows that nothing can compute again.
-func (x *execution) checkUnused(rest *catalog.Catalog, name string, pos syntax.Pos) error {
+func (x *definitions) checkUnused(rest *catalog.Catalog, name string, pos syntax.Pos) error {
 	readers, writers := rest.QueriesOf(name)
 	ids := client.Map(append(readers, writers...), func(q *catalog.Query) string { return q.ID })
 	if len(ids) == 0 {
@@ -122,15 +122,15 @@ func (x *execution) checkUnused(rest *catalog.Catalog, name string, pos syntax.P
 
 	return pos.Failf(sqlstate.DependentObjectsStillExist,
 		"queries read or write %s: %s; end them with TERMINATE, or drop their results first",
-		x.nounOf(name), strings.Join(ids, ", "))
+		x.names.nounOf(name), strings.Join(ids, ", "))
 }
 
-func (x *execution) checkDeletable(rest *catalog.Catalog, source *plan.Source, pos syntax.Pos) error {
+func (x *definitions) checkDeletable(rest *catalog.Catalog, source *plan.Source, pos syntax.Pos) error {
 	if source.ReadOnly && !source.Materialized {
 		return pos.Failf(sqlstate.WrongObjectType,
 			"%s is read-only, because it was created with SOURCE; remove DELETE TOPIC", source.Noun())
 	}
-	if err := x.authorizeChange(source); err != nil {
+	if err := x.guard.authorizeChange(source); err != nil {
 		return err
 	}
 
@@ -143,13 +143,13 @@ func (x *execution) checkDeletable(rest *catalog.Catalog, source *plan.Source, p
 			"%s uses topic %s too; drop it first, or remove DELETE TOPIC", user, source.Topic)
 	}
 
-	if _, err := x.authorize(source.Topic, kmsg.ACLOperationDelete); !errors.Is(err, ErrNoTopic) {
+	if _, err := x.guard.authorize(source.Topic, kmsg.ACLOperationDelete); !errors.Is(err, ErrNoTopic) {
 		return err
 	}
 	return nil
 }
 
-func (x *execution) droppedMessage(name string) string {
+func (x *definitions) droppedMessage(name string) string {
 	if v := x.catalog.Views[name]; v != nil {
 		return fmt.Sprintf("%s %s was dropped.", capitalized(v.Kind), syntax.Spell(name))
 	}
@@ -158,7 +158,7 @@ func (x *execution) droppedMessage(name string) string {
 }
 
 // deleteTopic deletes the topic and the schemas of a source that was dropped.
-func (x *execution) deleteTopic(s *plan.Source) error {
+func (x *definitions) deleteTopic(s *plan.Source) error {
 	err := x.Cluster.DeleteTopic(context.WithoutCancel(x.ctx), s.Topic) // the statement cannot be repeated
 	for _, role := range []plan.Role{plan.KeyRole, plan.ValueRole} {
 		if o := s.FormatOptions(role, x.Cluster.Registry()); err == nil && o.Format.UsesRegistry() && o.Registry != nil {

@@ -266,16 +266,18 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 			}
 		}
 
-		x := &execution{Session: s, ctx: ctx, catalog: c, sql: statement.SQL, meter: meter.New(ctx, "the statement")}
-		x.Cluster, x.keepsRunning = s.Cluster, keepsRunning(statement.Statement)
-		x.acceptsLoss = statement.precondition != nil
+		x := s.newExecution(ctx, c)
+		x.sql = statement.SQL
+		x.meter = meter.New(ctx, "the statement")
+		x.resolver.keepsRunning = keepsRunning(statement.Statement)
+		x.views.acceptsLoss = statement.precondition != nil
 		x.Functions = cmp.Or(statement.extension.Functions, s.Functions)
 		x.planner = &plan.Planner{
 			Builtin:          statement.extension.Builtin,
 			Checker:          &check.Checker{Functions: x.Functions, Params: params, Meter: x.meter},
-			Resolve:          x.resolve,
-			Place:            x.place,
-			DescribeCaptured: x.describeCaptured,
+			Resolve:          x.resolver.resolve,
+			Place:            x.resolver.place,
+			DescribeCaptured: x.resolver.describeCaptured,
 			Settings:         s.SettingsIn(c),
 		}
 		if statement.dialect != "" {
@@ -286,9 +288,9 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 			return nil, err
 		}
 
-		x.createdTopic = createdTopic
+		x.views.createdTopic = createdTopic
 		result, err = x.execute(statement.Statement)
-		createdTopic = x.createdTopic
+		createdTopic = x.views.createdTopic
 		if err == nil {
 			return result, nil
 		} else if !errors.Is(err, catalog.ErrStale) {
@@ -309,78 +311,4 @@ func recoverAsError(err *error) {
 	default:
 		*err = fmt.Errorf("%w: %v\n%s", ErrBug, r, debug.Stack())
 	}
-}
-
-// execution is one attempt to carry out a statement on a catalog.
-type execution struct {
-	*Session
-	// Functions are the engine's, or the ones of the statement's extension.
-	Functions *function.Library
-	// Cluster is the session's, with what the statement adds to it.
-	Cluster Cluster
-
-	keepsRunning bool
-	// acceptsLoss says that an operator has accepted the loss for which the statement is the remedy.
-	acceptsLoss bool
-
-	ctx     context.Context
-	catalog *catalog.Catalog
-	planner *plan.Planner
-	meter   *meter.Meter
-	sql     string
-	// topicIDs has the topics whose rights were checked.
-	topicIDs map[string][16]byte
-	// inferred has the topics whose columns were inferred, so that each use in a query sees the same.
-	inferred map[string]*plan.Source
-	// expanded has the plain views that the statement reads, directly or not.
-	expanded []string
-	// createdTopic is the topic that this attempt or an earlier one has created for a materialized view.
-	createdTopic string
-	// deviation refuses the last view that was planned, unless the catalog has that view already.
-	deviation error
-	// user is nil until identify has asked.
-	user *auth.Identity
-	// isWriter is set once the user is known to have the right to write some topic.
-	isWriter bool
-}
-
-func (x *execution) execute(statement syntax.Statement) (Result, error) {
-	statement, err := x.localized(statement)
-	if err != nil {
-		return nil, err
-	}
-
-	switch s := statement.(type) {
-	case *syntax.Select:
-		return x.query(s)
-	case *syntax.CreateSource:
-		return x.createSource(s)
-	case *syntax.CreateView:
-		return x.createView(s)
-	case *syntax.Rename:
-		return x.rename(s)
-	case *syntax.Rebuild:
-		return x.rebuild(s)
-	case *syntax.SkipErrors:
-		return x.skipErrors(s)
-	case *syntax.Refresh:
-		return x.refresh(s)
-	case *syntax.Insert:
-		return x.insert(s)
-	case *syntax.AlterSource:
-		return x.alterSource(s)
-	case *syntax.DropSource:
-		return x.dropSource(s)
-	case *syntax.CreateType:
-		return x.createType(s)
-	case *syntax.DropType:
-		return x.dropType(s)
-	case *syntax.Control:
-		return x.control(s)
-	case *syntax.Set:
-		return x.alterSystem(s)
-	case *syntax.RunScript:
-		return nil, s.Pos.Errorf("RUN SCRIPT reads a file of the client, so only klamm sql runs it; send the statements of the file instead")
-	}
-	return x.inspect(statement)
 }

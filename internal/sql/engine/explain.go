@@ -12,7 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
-func (x *execution) explain(s *syntax.Explain) (Result, error) {
+func (x *inspector) explain(s *syntax.Explain) (Result, error) {
 	entity, err := x.explained(s)
 	if err != nil {
 		return nil, err
@@ -30,11 +30,11 @@ func (x *execution) explain(s *syntax.Explain) (Result, error) {
 	return l.with("queryDescription", entity)
 }
 
-func (x *execution) explained(s *syntax.Explain) (_ object, err error) {
+func (x *inspector) explained(s *syntax.Explain) (_ object, err error) {
 	var p *plan.Plan
 	switch statement := s.Statement.(type) {
 	case nil:
-		c, err := x.visible()
+		c, err := x.guard.visible()
 		if err != nil {
 			return nil, err
 		}
@@ -46,16 +46,16 @@ func (x *execution) explained(s *syntax.Explain) (_ object, err error) {
 		}
 		return x.queryEntity(c.Queries[ids[found[0]]]), nil
 	case *syntax.Select:
-		p, err = x.plan(statement)
+		p, err = x.resolver.plan(statement)
 	case *syntax.CreateSource:
 		if statement.As != nil {
 			p, _, err = x.planner.CreateAs(statement)
 		}
 	case *syntax.CreateView:
-		p, err = x.explainedView(statement)
+		p, err = x.views.explainedView(statement)
 	case *syntax.Insert:
 		var target *plan.Source
-		if target, _, err = x.resolve(statement.Target); err == nil && statement.Select != nil {
+		if target, _, err = x.resolver.resolve(statement.Target); err == nil && statement.Select != nil {
 			p, err = x.planner.InsertInto(statement, target)
 		}
 	}
@@ -69,7 +69,7 @@ func (x *execution) explained(s *syntax.Explain) (_ object, err error) {
 }
 
 // queryEntity returns the long form of a persistent query.
-func (x *execution) queryEntity(q *catalog.Query) object {
+func (x *inspector) queryEntity(q *catalog.Query) object {
 	entity, state := x.planEntity(q.Plan, q.Statement), x.stateOf(q)
 	entity["id"], entity["state"], entity["consumerGroupId"] = q.ID, state.State, q.Group()
 	entity["statistics"] = q.ID + ": " + state.String()
@@ -82,7 +82,7 @@ func (x *execution) queryEntity(q *catalog.Query) object {
 	return entity
 }
 
-func (x *execution) planEntity(p *plan.Plan, statement string) object {
+func (x *inspector) planEntity(p *plan.Plan, statement string) object {
 	sources, sinks := []string{}, []string{}
 	for _, s := range p.Sources() {
 		sources = append(sources, s.Name)

@@ -34,7 +34,7 @@ func AdviseFailover(q *catalog.Query, err error) error {
 
 // acceptFailover lets a query continue whose state a failover has left ahead of its offsets. It uses the server's login,
 // because the user needs no right on the query's group.
-func (x *execution) acceptFailover(q *catalog.Query) error {
+func (x *persistentQueries) acceptFailover(q *catalog.Query) error {
 	cl, err := x.viewWatcher().client(x.ctx)
 	if err != nil {
 		return err

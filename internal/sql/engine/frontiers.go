@@ -402,7 +402,7 @@ func (t *pullTopics) cutAtFrontiers(ctx context.Context, topics []string) ([]rec
 }
 
 // describeFrontier says whether a captured table has a frontier, and what its readers are told.
-func (x *execution) describeFrontier(s *plan.Source) (entity object, text string) {
+func (x *inspector) describeFrontier(s *plan.Source) (entity object, text string) {
 	ctx, cancel := context.WithTimeout(x.ctx, noticeTimeout)
 	defer cancel()
 

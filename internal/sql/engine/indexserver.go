@@ -75,7 +75,7 @@ func (s *Session) ServeIndex(ctx context.Context, request IndexRequest, w io.Wri
 // authorizeIndex checks that the user may read all views of a request, and that it is about this cluster's topics.
 func (s *Session) authorizeIndex(ctx context.Context, request IndexRequest) error {
 	current, _ := s.Store.Current()
-	x := &execution{Session: s, Cluster: s.Cluster, ctx: ctx, catalog: current}
+	x := s.newExecution(ctx, current)
 
 	isListed := request.Topic == ""
 	for _, v := range request.Views {
@@ -84,7 +84,7 @@ func (s *Session) authorizeIndex(ctx context.Context, request IndexRequest) erro
 			continue
 		}
 
-		topic, err := x.authorize(v.Topic, kmsg.ACLOperationRead)
+		topic, err := x.guard.authorize(v.Topic, kmsg.ACLOperationRead)
 		if err != nil {
 			return err
 		}

@@ -34,22 +34,30 @@ func (s *Session) NewInserter(ctx context.Context, name syntax.Name) (*Inserter,
 	if err != nil {
 		return nil, err
 	}
-	x := &execution{Session: s, Cluster: s.Cluster, ctx: ctx, catalog: c}
-	target, err := x.declared(name)
+	x := s.newExecution(ctx, c)
+	target, err := x.names.declared(name)
 	if err != nil {
 		return nil, err
 	}
-	return x.inserter(target, name)
+	return x.inserts.inserter(target, name)
 }
 
-func (x *execution) inserter(target *plan.Source, name syntax.Name) (*Inserter, error) {
+// inserts carries out INSERT.
+type inserts struct {
+	*attempt
+	guard   *guard
+	names   *namespace
+	queries *persistentQueries
+}
+
+func (x *inserts) inserter(target *plan.Source, name syntax.Name) (*Inserter, error) {
 	if _, err := plan.InsertedColumns(target, name, nil); err != nil {
 		return nil, err
 	}
-	if err := x.checkNotOfView(target.Topic); err != nil {
+	if err := x.guard.checkNotOfView(target.Topic); err != nil {
 		return nil, err
 	}
-	t, err := x.authorize(target.Topic, kmsg.ACLOperationWrite)
+	t, err := x.guard.authorize(target.Topic, kmsg.ACLOperationWrite)
 	if err != nil {
 		return nil, err
 	}
@@ -88,13 +96,13 @@ func (i *Inserter) place(rs []*kgo.Record) {
 	}
 }
 
-func (x *execution) insert(s *syntax.Insert) (Result, error) {
-	target, err := x.declared(s.Target)
+func (x *inserts) insert(s *syntax.Insert) (Result, error) {
+	target, err := x.names.declared(s.Target)
 	if err != nil {
 		return nil, err
 	}
 	if s.Select != nil {
-		return x.insertInto(s, target)
+		return x.queries.insertInto(s, target)
 	}
 	values, err := x.planner.InsertValues(s, target)
 	if err != nil {
@@ -140,7 +148,7 @@ func (x *execution) insert(s *syntax.Insert) (Result, error) {
 
 	if x.Pending != nil {
 		inserter.place(records)
-		err = x.Pending.add(x.topicIDs[target.Topic], records)
+		err = x.Pending.add(x.guard.topicIDs[target.Topic], records)
 	} else {
 		err = inserter.Produce(x.ctx, records...)
 	}
@@ -168,4 +176,19 @@ func store(v any, from, to types.Type) (any, error) {
 		return nil, sqlstate.NumericValueOutOfRange.Errorf("it would lose digits; round it with CAST")
 	}
 	return stored, nil
+}
+
+// warnAboutInsertedFractions warns of the session's first row that is written with a fraction of a millisecond.
+func (x *inserts) warnAboutInsertedFractions(target *plan.Source, row types.Row) {
+	values := row[len(row)-len(target.Columns):] // after the pseudocolumns
+	for i, c := range target.Columns {
+		if x.insertedFraction || !target.WritesFractions(c) {
+			continue
+		}
+
+		if _, err := store(values[i], c.Type, c.Type.WithoutMicros()); err != nil {
+			x.insertedFraction = true
+			x.queries.warnAboutFractions(target.Topic, []string{c.Name})
+		}
+	}
 }

@@ -2,14 +2,10 @@ package engine
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
-	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/sql/catalog"
-	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/syntax"
 	"github.com/klamm/klamm/internal/sql/types"
 )
@@ -36,7 +32,7 @@ type listing struct {
 }
 
 // newListing returns a listing without rows. Its columns are STRING, unless add finds another type.
-func (x *execution) newListing(entityType string, columns ...string) *listing {
+func (x *attempt) newListing(entityType string, columns ...string) *listing {
 	warnings := []object{}
 	for _, w := range x.planner.Warnings {
 		warnings = append(warnings, object{"message": w})
@@ -81,8 +77,18 @@ func (l *listing) with(field string, value any) (Result, error) {
 	return l, nil
 }
 
+// inspector carries out SHOW, DESCRIBE, EXPLAIN, PRINT and ASSERT.
+type inspector struct {
+	*attempt
+	guard      *guard
+	names      *namespace
+	resolver   *resolver
+	views      *viewDefinitions
+	connectors *connectorStatements
+}
+
 // inspect carries out the statements that change nothing in the catalog.
-func (x *execution) inspect(statement syntax.Statement) (Result, error) {
+func (x *inspector) inspect(statement syntax.Statement) (Result, error) {
 	switch s := statement.(type) {
 	case *syntax.Show:
 		return x.show(s)
@@ -91,7 +97,7 @@ func (x *execution) inspect(statement syntax.Statement) (Result, error) {
 		case "FUNCTION":
 			return x.describeFunction(s.Name)
 		case "CONNECTOR":
-			return x.describeConnector(s.Name)
+			return x.connectors.describeConnector(s.Name)
 		}
 		return x.describeSource(s)
 	case *syntax.Explain:
@@ -101,54 +107,11 @@ func (x *execution) inspect(statement syntax.Statement) (Result, error) {
 	case *syntax.Assert:
 		return x.assert(s)
 	case *syntax.CreateConnector:
-		return x.createConnector(s)
+		return x.connectors.createConnector(s)
 	case *syntax.DropConnector:
-		return x.dropConnector(s)
+		return x.connectors.dropConnector(s)
 	}
 	return nil, fmt.Errorf("the engine cannot carry out a %T", statement)
-}
-
-// visible returns a copy of the catalog with only the sources, views and queries whose topics the user may describe.
-func (x *execution) visible() (*catalog.Catalog, error) {
-	topics, err := x.Cluster.Topics(x.ctx)
-	if err != nil {
-		return nil, err
-	}
-	known := map[string]bool{}
-	for _, topic := range topics {
-		known[topic] = true
-	}
-
-	listing := x.Cluster.ForListing(x.ctx)
-	isHiddenTopic := func(topic string) bool {
-		if _, ok := known[topic]; !ok {
-			// Brokers admit that a topic is missing only to a user who may describe it.
-			_, topicErr := x.Cluster.Topic(listing, topic)
-			known[topic] = topicErr == nil || errors.Is(topicErr, ErrNoTopic)
-			if !known[topic] && !errors.Is(topicErr, ErrForbidden) {
-				err = topicErr
-			}
-		}
-		return !known[topic]
-	}
-	isHidden := func(s *plan.Source) bool { return isHiddenTopic(s.Topic) }
-
-	c := x.catalog.Clone()
-	if log := &x.ProcessingLog; c.KindOf(log.Stream) == "" && log.isListed(topics) {
-		c.Sources[log.Stream] = log.source()
-	}
-	maps.DeleteFunc(c.Sources, func(_ string, s *plan.Source) bool { return isHidden(s) })
-	maps.DeleteFunc(c.Views, func(name string, _ *catalog.View) bool {
-		return slices.ContainsFunc(x.catalog.TopicsOf(name), isHiddenTopic)
-	})
-	maps.DeleteFunc(c.Queries, func(_ string, q *catalog.Query) bool {
-		return isHidden(q.Plan.Sink) || slices.ContainsFunc(q.Plan.Sources(), isHidden)
-	})
-	if err != nil {
-		return nil, err
-	}
-
-	return c, budget.FromContext(x.ctx).Charge("the listing", listingSize(c))
 }
 
 // sorted returns the values of a map in the order of their keys.

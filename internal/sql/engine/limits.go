@@ -21,7 +21,7 @@ const (
 
 // checkQueryLimit refuses another persistent query if the server is at its limit. id is the query that it replaces, if
 // any.
-func (x *execution) checkQueryLimit(id string, p *plan.Plan) error {
+func (x *catalogWriter) checkQueryLimit(id string, p *plan.Plan) error {
 	before := 0
 	for _, q := range x.catalog.Queries {
 		before += q.Plan.Settings.Int(settings.Threads)
@@ -41,7 +41,7 @@ func (x *execution) checkQueryLimit(id string, p *plan.Plan) error {
 }
 
 // growCatalog checks that the catalog has room for some more bytes, and charges for writing them.
-func (x *execution) growCatalog(bytes int) error {
+func (x *catalogWriter) growCatalog(bytes int) error {
 	x.meter.Hold(storedCopies * bytes)
 
 	if x.MaxCatalogBytes > 0 && int64(catalogSize(x.catalog)+bytes) > x.MaxCatalogBytes {

@@ -45,7 +45,7 @@ func (e *Engine) JobOf(q *catalog.Query) loss.Name {
 
 // checkWriters returns an error if a plan reads, directly or not, the result of a persistent query that has stopped at a
 // loss, or for lack of a right. That result lacks everything since. A materialized view reports its own losses.
-func (x *execution) checkWriters(p *plan.Plan) error {
+func (x *selects) checkWriters(p *plan.Plan) error {
 	writers := slices.DeleteFunc(writersOf(x.catalog, p), func(q *catalog.Query) bool { return q.Plan.View != nil })
 	if len(writers) == 0 || !p.Settings.Bool(settings.FailOnStaleRows) {
 		return nil
@@ -80,7 +80,7 @@ func (x *execution) checkWriters(p *plan.Plan) error {
 }
 
 // storedStops returns none if the ledger cannot be read. A result is then as old as its query's last commit, but not wrong.
-func (x *execution) storedStops() []loss.Stop {
+func (x *selects) storedStops() []loss.Stop {
 	connect, began := x.viewWatcher().Connect, time.Now()
 	if connect == nil || began.Sub(time.Unix(0, x.stops.noneAt.Load())) < stopsMaxAge {
 		return nil

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/materialize"
-	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/eval"
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/incremental"
@@ -22,7 +20,7 @@ import (
 )
 
 // planView returns the stored plan of a materialized view, with its Sink.
-func (x *execution) planView(query *syntax.Select, columns []syntax.Name, name, topic string) (*plan.Plan, error) {
+func (x *viewDefinitions) planView(query *syntax.Select, columns []syntax.Name, name, topic string) (*plan.Plan, error) {
 	x.planner.KeepsNow = true
 	p, err := x.planner.Query(query)
 	if err != nil {
@@ -32,9 +30,9 @@ func (x *execution) planView(query *syntax.Select, columns []syntax.Name, name, 
 		return nil, err
 	}
 
-	x.deviation = cmp.Or(x.checkCapturedTypes(p), p.CheckOrders())
+	x.deviation = cmp.Or(x.resolver.checkCapturedTypes(p), p.CheckOrders())
 
-	options := optimize.Options{Functions: x.Functions, Meter: x.meter, Records: x.countRecords, View: true}
+	options := optimize.Options{Functions: x.Functions, Meter: x.meter, Records: x.resolver.countRecords, View: true}
 	if err := optimize.Plan(p, options); err != nil {
 		return nil, err
 	}
@@ -63,35 +61,6 @@ func (e *Engine) ViewEnv(env exec.Env, memoryBytes int64) exec.ViewEnv {
 	}
 
 	return exec.ViewEnv{Env: env, Spill: o, StepBytes: int(min(stepBytes, cmp.Or(e.SpillBytes, DefaultSpillBytes)/32))}
-}
-
-// viewWatcher uses the server's login, because a reader of a view needs no right on its group or its inputs.
-func (x *execution) viewWatcher() ViewWatcher {
-	w := ViewWatcher{Engine: x.Engine, Connect: x.OwnClient}
-	if user, ok := x.Session.Cluster.(remote); ok && w.Connect == nil {
-		w.Connect = func(context.Context) (*client.Client, error) { return user.client, nil }
-	}
-
-	return w
-}
-
-// refreshView waits until a materialized view covers what was written before.
-func (x *execution) refreshView(q *catalog.Query) error {
-	w, began := x.viewWatcher(), time.Now()
-
-	var refreshed []awaitedView
-	for _, view := range append(x.catalog.ViewsBelow(q.Plan), q) {
-		if err := w.refresh(x.ctx, view, began); err != nil {
-			return err
-		}
-		refreshed = append(refreshed, awaitedView{Query: view})
-	}
-
-	notices, _ := w.captureNotices(x.ctx, refreshed...) // refresh has failed for a failure
-	for _, notice := range notices {
-		x.warn(notice)
-	}
-	return nil
 }
 
 // awaitViews returns when all materialized views below a query can be read.

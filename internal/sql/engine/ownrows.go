@@ -31,7 +31,7 @@ type tail struct {
 }
 
 // ownRows returns the cluster for a pull query, or nil if the session has no pending rows in its topics.
-func (x *execution) ownRows(p *plan.Plan) *withOwnRows {
+func (x *selects) ownRows(p *plan.Plan) *withOwnRows {
 	if x.Pending == nil {
 		return nil
 	}

@@ -99,7 +99,7 @@ func (s *Session) Commit(ctx context.Context, mayWritePlainly bool) error {
 		return s.producePlainly(ctx, rows)
 	}
 
-	user, err := (&execution{Session: s, ctx: ctx}).member()
+	user, err := s.newExecution(ctx, nil).names.member()
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/statelog"
-	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/sql/catalog"
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/format"
@@ -29,7 +28,16 @@ func ApplicationPrefix(serviceID string) string { return "_klamm-sql-" + service
 // ServersGroup returns the group in which the servers of a service share out its materialized views.
 func ServersGroup(serviceID string) string { return "_klamm-sql-" + serviceID + "servers" }
 
-func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, error) {
+// persistentQueries creates, replaces, pauses and ends the queries that keep running on a server.
+type persistentQueries struct {
+	*attempt
+	guard    *guard
+	resolver *resolver
+	writer   *catalogWriter
+	topics   *topicSetup
+}
+
+func (x *persistentQueries) createAs(s *syntax.CreateSource, old *plan.Source) (Result, error) {
 	replaced := x.catalog.CreatorOf(s.Name.Value)
 	if replaced != nil && replaced.Plan.Settings.IsStandard() != x.planner.Standard {
 		return nil, s.Name.Pos.Failf(sqlstate.InvalidTableDefinition,
@@ -48,10 +56,10 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 	}
 
 	x.inheritDefaults(p, replaced)
-	if err := x.growCatalog(planSize(p) + sourceSize(p.Sink)); err != nil {
+	if err := x.writer.growCatalog(planSize(p) + sourceSize(p.Sink)); err != nil {
 		return nil, err
 	}
-	if err := x.checkReplacement(old, p.Sink, s.Name); err != nil {
+	if err := x.writer.checkReplacement(old, p.Sink, s.Name); err != nil {
 		return nil, err
 	}
 	if replaced != nil {
@@ -61,7 +69,7 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 				replaced.ID, err, old.Noun())
 		}
 		x.warn(warning)
-	} else if err := cmp.Or(x.checkOldRows(p.Sink), x.checkTablesAreWhole(p)); err != nil {
+	} else if err := cmp.Or(x.checkOldRows(p.Sink), x.resolver.checkTablesAreWhole(p)); err != nil {
 		return nil, err
 	}
 
@@ -81,14 +89,14 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 		q.Start = replaced.Start
 		q.Paused = replaced.Paused
 	}
-	if err := x.checkQueryLimit(q.ID, p); err != nil {
+	if err := x.writer.checkQueryLimit(q.ID, p); err != nil {
 		return nil, err
 	}
 
 	x.inheritRetention(p, spec)
 	first, err := x.Cluster.Topic(x.ctx, p.Sources()[0].Topic)
 	if err == nil {
-		err = x.prepareTopic(p.Sink, spec, first)
+		err = x.topics.prepareTopic(p.Sink, spec, first)
 	}
 	if err != nil {
 		return nil, err
@@ -99,20 +107,13 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 	if err != nil {
 		return nil, err
 	}
-	return x.commit(string(s.Kind), s.Name.Value, "create", catalog.Status{Message: "Created query with ID " + q.ID, QueryID: q.ID},
+	return x.writer.commit(string(s.Kind), s.Name.Value, "create", catalog.Status{Message: "Created query with ID " + q.ID, QueryID: q.ID},
 		append([]statelog.Record{catalog.Put(catalog.SourceRecord, p.Sink.Name, p.Sink)}, records...)...)
-}
-
-// warn adds a warning to the result of the statement, unless it is empty.
-func (x *execution) warn(warning string) {
-	if warning != "" {
-		x.planner.Warnings = append(x.planner.Warnings, warning)
-	}
 }
 
 // inheritDefaults gives CREATE … AS the defaults of the standard dialect, with which its result equals its SELECT. A replacement
 // keeps the replaced query's defaults. replaced may be nil.
-func (x *execution) inheritDefaults(p *plan.Plan, replaced *catalog.Query) {
+func (x *persistentQueries) inheritDefaults(p *plan.Plan, replaced *catalog.Query) {
 	if !x.planner.Standard {
 		return
 	}
@@ -132,7 +133,7 @@ func (x *execution) inheritDefaults(p *plan.Plan, replaced *catalog.Query) {
 
 // checkOldRows refuses a new query whose topic has records already, as it does after TERMINATE or DROP. ksqlDB's dialect only
 // warns. A user who has chosen where the query starts may add to a stream.
-func (x *execution) checkOldRows(sink *plan.Source) error {
+func (x *persistentQueries) checkOldRows(sink *plan.Source) error {
 	isTable := sink.Kind == syntax.Table
 	if !isTable && (!x.planner.Standard || x.planner.Settings.Has(settings.OffsetReset)) {
 		return nil
@@ -155,7 +156,7 @@ func (x *execution) checkOldRows(sink *plan.Source) error {
 		"another KAFKA_TOPIC, or to add to them, first SET '%s' to 'earliest' or 'latest'", sink.Topic, settings.OffsetReset)
 }
 
-func (x *execution) insertInto(s *syntax.Insert, target *plan.Source) (Result, error) {
+func (x *persistentQueries) insertInto(s *syntax.Insert, target *plan.Source) (Result, error) {
 	with := plan.ReadWith(s.With, "QUERY_ID")
 	id := strings.ToUpper(with.String("QUERY_ID"))
 	switch {
@@ -169,14 +170,14 @@ func (x *execution) insertInto(s *syntax.Insert, target *plan.Source) (Result, e
 	}
 	p, err := x.planner.InsertInto(s, target)
 	if err == nil {
-		err = cmp.Or(x.growCatalog(planSize(p)), x.checkQueryLimit(id, p), x.checkTablesAreWhole(p))
+		err = cmp.Or(x.writer.growCatalog(planSize(p)), x.writer.checkQueryLimit(id, p), x.resolver.checkTablesAreWhole(p))
 	}
 	if err != nil {
 		return nil, err
 	}
 	q, err := x.newQuery(id, p)
 	if err == nil {
-		_, err = x.authorize(target.Topic, kmsg.ACLOperationWrite)
+		_, err = x.guard.authorize(target.Topic, kmsg.ACLOperationWrite)
 	}
 	if err != nil {
 		return nil, err
@@ -189,7 +190,7 @@ func (x *execution) insertInto(s *syntax.Insert, target *plan.Source) (Result, e
 
 	x.warnAboutFractions(target.Topic, p.FractionalColumns())
 	status := catalog.Status{Message: "Created query with ID " + id, QueryID: id}
-	return x.commit("stream", target.Name, "create", status, records...)
+	return x.writer.commit("stream", target.Name, "create", status, records...)
 }
 
 // safeName returns a name that can be part of a topic's.
@@ -204,66 +205,17 @@ func safeName(name string) string {
 	return name[:min(len(name), longest)]
 }
 
-// applicationOf returns the application of a new query. A user's id may come back after TERMINATE, and must not meet
-// the old state.
-func (x *execution) applicationOf(q *catalog.Query) string {
-	return fmt.Sprintf("%s%s.%d", ApplicationPrefix(x.ServiceID), safeName(q.ID), q.Revision)
-}
-
-// assignOwner makes a new query run with the rights of the user, for as long as the user has them.
-func (x *execution) assignOwner(q *catalog.Query) error {
-	user, err := x.identify()
-	if err != nil {
-		return err
-	}
-
-	q.Owner, q.OwnerGroups = user.Principal, user.Groups
-	if x.CheckOwner != nil && q.Owner != "" {
-		if err := x.authorizeWrite(q.Plan.Sink.Topic); err != nil {
-			return err
-		}
-		if err := x.CheckOwner(x.ctx, q); err != nil {
-			return err
-		}
-	}
-	return x.assignToTeam(q, user)
-}
-
-// assignToTeam makes a team's query keep its state under the team's prefix, where brokers count it. If the operator has not
-// given the server the rights for that, the query keeps it where any other user's does, with a warning.
-func (x *execution) assignToTeam(q *catalog.Query, user auth.Identity) error {
-	if len(user.Teams) == 0 {
-		return nil
-	}
-
-	application := teamPrefix(user, q.Plan.Sink.Topic) + q.Application
-	if x.MissingRight != nil {
-		missing, err := x.MissingRight(x.ctx, application)
-		if err != nil {
-			return err
-		}
-		if missing != "" {
-			x.warn("the query's state does not count for the team, because the server's user lacks " + missing +
-				"; ask an operator for that, and create the query again")
-			return nil
-		}
-	}
-
-	q.Application = application
-	return nil
-}
-
 // newQuery checks that a plan gives a topology, and fixes where it starts, so that it misses nothing while a server picks it up.
-func (x *execution) newQuery(id string, p *plan.Plan) (*catalog.Query, error) {
-	if err := x.checkNotOfView(p.Sink.Topic); err != nil {
+func (x *persistentQueries) newQuery(id string, p *plan.Plan) (*catalog.Query, error) {
+	if err := x.guard.checkNotOfView(p.Sink.Topic); err != nil {
 		return nil, err
 	}
 
 	revision := x.catalog.Head.Sequence + 1
 	q := &catalog.Query{ID: id, Statement: x.sql, Plan: p, Revision: revision, Start: map[string][]int64{}}
 	q.Application = x.applicationOf(q)
-	q.Views = x.expanded
-	if err := x.assignOwner(q); err != nil {
+	q.Views = x.resolver.expanded
+	if err := x.guard.assignOwner(q); err != nil {
 		return nil, err
 	}
 
@@ -284,7 +236,7 @@ func (x *execution) newQuery(id string, p *plan.Plan) (*catalog.Query, error) {
 	return q, err
 }
 
-func (x *execution) control(s *syntax.Control) (Result, error) {
+func (x *persistentQueries) control(s *syntax.Control) (Result, error) {
 	ids, name := slices.Sorted(maps.Keys(x.catalog.Queries)), "ALL"
 	if s.Query.Value != "" {
 		found := s.Query.Find(len(ids), func(i int) string { return ids[i] })
@@ -297,7 +249,7 @@ func (x *execution) control(s *syntax.Control) (Result, error) {
 	var records []statelog.Record
 	for _, id := range ids {
 		q := *x.catalog.Queries[id]
-		if err := x.authorizeChange(q.Plan.Sink); errors.Is(err, ErrForbidden) && s.Query.Value == "" {
+		if err := x.guard.authorizeChange(q.Plan.Sink); errors.Is(err, ErrForbidden) && s.Query.Value == "" {
 			continue // ALL means the queries that the user may change
 		} else if err != nil {
 			return nil, err
@@ -327,23 +279,5 @@ func (x *execution) control(s *syntax.Control) (Result, error) {
 	if s.Query.Value == "" {
 		message = fmt.Sprintf("Queries %sd: %d.", strings.ToLower(s.Verb), len(records))
 	}
-	return x.commit(s.Verb, name, "execute", catalog.Status{Message: message}, records...)
-}
-
-// alterSystem changes a default for everybody's later statements, so it needs the right to write the command topic.
-func (x *execution) alterSystem(s *syntax.Set) (Result, error) {
-	changed := settings.Settings{}
-	warning, err := changed.Set(s.Name.Spelling, s.Value)
-	if err != nil {
-		return nil, s.Name.Pos.Errorf("%v", err)
-	}
-	if warning != "" {
-		return unchanged("%s", warning)
-	}
-	if err := x.authorizeWrite(catalog.Topic(x.ServiceID)); err != nil {
-		return nil, err
-	}
-	name := settings.Canonical(s.Name.Spelling)
-	status := catalog.Status{Message: "Set " + name + " for the statements that follow."}
-	return x.commit("cluster", name, "alter", status, catalog.Put(catalog.SettingRecord, name, changed[name]))
+	return x.writer.commit(s.Verb, name, "execute", catalog.Status{Message: message}, records...)
 }

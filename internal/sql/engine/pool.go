@@ -13,8 +13,13 @@ import (
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
+// poolChooser decides which pool runs a materialized view.
+type poolChooser struct {
+	*attempt
+}
+
 // choosePool sets the pool of a materialized view that is about to be built.
-func (x *execution) choosePool(q *catalog.Query) (err error) {
+func (x *poolChooser) choosePool(q *catalog.Query) (err error) {
 	defer func() {
 		if note := differentCutsNote(x.catalog, q.Plan, q); err == nil && note != "" {
 			x.warn(note)
@@ -41,15 +46,14 @@ func (x *execution) choosePool(q *catalog.Query) (err error) {
 
 // namedPool returns the pool with a name. A view can delay the others in its pool, so the user must be able to change one of
 // them.
-func (x *execution) namedPool(q *catalog.Query, name string, mates []*catalog.Query) (*catalog.Pool, error) {
+func (x *poolChooser) namedPool(q *catalog.Query, name string, mates []*catalog.Query) (*catalog.Pool, error) {
 	members := slices.DeleteFunc(mates, func(other *catalog.Query) bool { return !strings.EqualFold(other.Pool.Name, name) })
 	if len(members) == 0 {
 		return x.newPool(q, name), nil
 	}
 
 	// The user has not named these topics, so a refusal is no attempt.
-	listing := *x
-	listing.ctx = x.Cluster.ForListing(x.ctx)
+	listing := x.newExecution(x.Cluster.ForListing(x.ctx), x.catalog).guard
 
 	for _, member := range members {
 		switch _, err := listing.authorize(member.Plan.Sink.Topic, kmsg.ACLOperationWrite); {
@@ -65,7 +69,7 @@ func (x *execution) namedPool(q *catalog.Query, name string, mates []*catalog.Qu
 }
 
 // relatedPool returns the pool of a view that a new one reads, or else shares an input or a connector with, or nil.
-func (x *execution) relatedPool(q *catalog.Query, mates []*catalog.Query) (*catalog.Pool, error) {
+func (x *poolChooser) relatedPool(q *catalog.Query, mates []*catalog.Query) (*catalog.Pool, error) {
 	inputs := q.Plan.Topics()
 	isInput := func(topic string) bool { return slices.Contains(inputs, topic) }
 
@@ -102,7 +106,7 @@ func (x *execution) relatedPool(q *catalog.Query, mates []*catalog.Query) (*cata
 	return nil, nil
 }
 
-func (x *execution) newPool(first *catalog.Query, name string) *catalog.Pool {
+func (x *poolChooser) newPool(first *catalog.Query, name string) *catalog.Pool {
 	application := x.applicationOf(&catalog.Query{ID: "POOL_" + name, Revision: first.Revision})
 	return &catalog.Pool{Name: name, Application: x.teamPrefixOf(first) + application}
 }

@@ -34,9 +34,9 @@ type Printout struct {
 // IsResult implements Result.
 func (*Printout) IsResult() {}
 
-func (x *execution) print(s *syntax.Print) (Result, error) {
+func (x *inspector) print(s *syntax.Print) (Result, error) {
 	topic := s.Topic.Spelling
-	_, err := x.authorize(topic, kmsg.ACLOperationRead)
+	_, err := x.guard.authorize(topic, kmsg.ACLOperationRead)
 	if errors.Is(err, ErrNoTopic) {
 		topics, _ := x.Cluster.Topics(x.ctx) // only for the advice
 		advice := strings.ReplaceAll(syntax.Suggest(topic, topics, "SHOW TOPICS lists them"), "`", "")
@@ -53,7 +53,7 @@ func (x *execution) print(s *syntax.Print) (Result, error) {
 		spans[i].End = records.Open
 	}
 	p := &Printout{statement: s, cluster: x.Cluster, spans: spans}
-	for _, name := range x.sourcesOf([]string{topic}) {
+	for _, name := range x.names.sourcesOf([]string{topic}) {
 		p.window = cmp.Or(p.window, x.catalog.Sources[name].Window)
 	}
 	return p, err

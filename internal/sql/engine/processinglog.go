@@ -60,10 +60,10 @@ func (l *ProcessingLog) source() *plan.Source {
 }
 
 // resolveProcessingLog is resolve for the stream of the processing log.
-func (x *execution) resolveProcessingLog() (*plan.Source, int32, error) {
+func (x *resolver) resolveProcessingLog() (*plan.Source, int32, error) {
 	log := &x.ProcessingLog
 
-	t, err := x.authorize(log.Topic, kmsg.ACLOperationRead)
+	t, err := x.guard.authorize(log.Topic, kmsg.ACLOperationRead)
 	switch {
 	case !errors.Is(err, ErrNoTopic):
 	case !x.keepsRunning:
@@ -71,11 +71,11 @@ func (x *execution) resolveProcessingLog() (*plan.Source, int32, error) {
 		return log.source(), 1, nil
 	default:
 		// The server creates the topic with its own rights, which a user who may only describe it must not borrow.
-		if err := x.authorizeByName(log.Topic, auth.Read); err != nil {
+		if err := x.guard.authorizeByName(log.Topic, auth.Read); err != nil {
 			return nil, 0, err
 		}
 		if err = log.CreateTopic(x.ctx); err == nil {
-			t, err = x.authorize(log.Topic, kmsg.ACLOperationRead)
+			t, err = x.guard.authorize(log.Topic, kmsg.ACLOperationRead)
 		}
 	}
 

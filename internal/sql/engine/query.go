@@ -21,7 +21,6 @@ import (
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/function"
 	"github.com/klamm/klamm/internal/sql/meter"
-	"github.com/klamm/klamm/internal/sql/optimize"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/spill"
 	"github.com/klamm/klamm/internal/sql/syntax"
@@ -62,37 +61,16 @@ type Query struct {
 // IsResult implements Result.
 func (*Query) IsResult() {}
 
-// plan plans a query, and optimizes it if it is a pull query.
-func (x *execution) plan(s *syntax.Select) (*plan.Plan, error) {
-	p, err := x.planner.Query(s)
-	if err != nil {
-		return nil, err
-	}
-	if err := p.CheckOrders(); err != nil || p.Mode != plan.Pull {
-		return p, err
-	}
-
-	err = optimize.Plan(p, optimize.Options{Functions: x.Functions, Meter: x.meter, Records: x.countRecords})
-	if err == nil {
-		x.planner.WarnAboutTimes(p)
-		err = x.checkCapturedTypes(p)
-	}
-	return p, err
+// selects prepares pull and push queries.
+type selects struct {
+	*attempt
+	guard    *guard
+	resolver *resolver
 }
 
-// countRecords returns the number of offsets in a topic, which is the most records that it can have.
-func (x *execution) countRecords(topic string) (count int64, err error) {
-	spans, err := x.Cluster.Spans(x.ctx, topic, exec.Everything())
-	for _, span := range spans {
-		count += span.End - span.Start
-	}
-
-	return count, err
-}
-
-func (x *execution) query(s *syntax.Select) (Result, error) {
+func (x *selects) query(s *syntax.Select) (Result, error) {
 	start := time.Now()
-	p, err := x.plan(s)
+	p, err := x.resolver.plan(s)
 	if err != nil {
 		return nil, err
 	}
@@ -101,9 +79,9 @@ func (x *execution) query(s *syntax.Select) (Result, error) {
 		return nil, err
 	}
 
-	x.warnAboutVersions(p)
+	x.resolver.warnAboutVersions(p)
 	q := &Query{ID: "query_" + rand.Text()[:12], Plan: p, Warnings: x.planner.Warnings, engine: x.Engine, cluster: x.Cluster}
-	q.topicIDs, q.functions = x.topicIDs, x.Functions
+	q.topicIDs, q.functions = x.guard.topicIDs, x.Functions
 	q.views, q.watcher = x.catalog.ViewsBelow(p), x.viewWatcher()
 	if p.IsStrict() {
 		q.views = x.catalog.ViewsUpstream(p)
@@ -119,14 +97,14 @@ func (x *execution) query(s *syntax.Select) (Result, error) {
 			q.Warnings = append(q.Warnings, note)
 		}
 
-		x.allowWidening(q, s)
+		x.resolver.allowWidening(q, s)
 		if s.Analysis != nil {
 			q.explainAfterRunning(*s.Analysis, time.Since(start))
 		}
 		return q, nil
 	}
 
-	if err := x.checkTablesAreWhole(p); err != nil {
+	if err := x.resolver.checkTablesAreWhole(p); err != nil {
 		return nil, err
 	}
 	q.ID, q.spans = "transient_"+rand.Text()[:12], map[string][]records.Span{}

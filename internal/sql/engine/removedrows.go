@@ -24,7 +24,7 @@ const (
 )
 
 // logStarts returns plan.ViewLayout.Began for a view that starts now.
-func (x *execution) logStarts(p *plan.Plan) plan.Offsets {
+func (x *viewDefinitions) logStarts(p *plan.Plan) plan.Offsets {
 	var starts plan.Offsets
 	for _, topic := range p.Topics() {
 		spans, _ := x.Cluster.Spans(x.ctx, topic, exec.Everything()) // without them, a later warning is only more cautious
@@ -38,7 +38,7 @@ func (x *execution) logStarts(p *plan.Plan) plan.Offsets {
 
 // checkRemovedRows refuses if a view has read records that a plan which starts now can no longer read. It only warns if the
 // session accepts that.
-func (x *execution) checkRemovedRows(old *catalog.Query, next *plan.Plan, use removalCheck) error {
+func (x *viewDefinitions) checkRemovedRows(old *catalog.Query, next *plan.Plan, use removalCheck) error {
 	progress, _ := x.viewWatcher().progress(x.ctx, old) // without it, all that is removed counts
 
 	// A view that has stopped at a loss has no result to protect, and its error names REBUILD as the way to accept that.
@@ -76,7 +76,7 @@ func (x *execution) checkRemovedRows(old *catalog.Query, next *plan.Plan, use re
 
 // deletesRecords reports whether an input of a plan can lose rows. Compaction moves the start of a log too, but only past the
 // rows of a table that have been replaced.
-func (x *execution) deletesRecords(p *plan.Plan, topic string) bool {
+func (x *viewDefinitions) deletesRecords(p *plan.Plan, topic string) bool {
 	isStream := slices.ContainsFunc(p.Sources(), func(s *plan.Source) bool { return s.Topic == topic && s.Kind == syntax.Stream })
 	policy, _ := x.Cluster.TopicConfig(x.ctx, topic, "cleanup.policy")
 

@@ -12,8 +12,8 @@ import (
 )
 
 // rename gives a stream, a table or a view another name, also in the views and queries that use it.
-func (x *execution) rename(s *syntax.Rename) (Result, error) {
-	name := x.stored(s.Name)
+func (x *definitions) rename(s *syntax.Rename) (Result, error) {
+	name := x.names.stored(s.Name)
 	from, to := name.Value, s.To.Value
 
 	kind := s.Kind
@@ -24,11 +24,11 @@ func (x *execution) rename(s *syntax.Rename) (Result, error) {
 		kind = existing
 	}
 
-	if err := x.checkChange(name, kind); err != nil {
+	if err := x.names.checkChange(name, kind); err != nil {
 		return nil, err
 	}
 	if x.catalog.KindOf(to) != "" {
-		return nil, x.errTaken(s.To)
+		return nil, x.names.errTaken(s.To)
 	}
 
 	records := renameInViews(x.catalog, from, to)
@@ -48,12 +48,12 @@ func (x *execution) rename(s *syntax.Rename) (Result, error) {
 		records = append(records, catalog.Put(catalog.QueryRecord, q.ID, renamed))
 	}
 
-	if err := x.growCatalog(len(records) * len(x.sql)); err != nil {
+	if err := x.writer.growCatalog(len(records) * len(x.sql)); err != nil {
 		return nil, err
 	}
 
 	message := fmt.Sprintf("%s %s renamed to %s.", capitalized(kind), syntax.Spell(from), syntax.Spell(to))
-	return x.commit(entityOf(kind), to, "alter", catalog.Status{Message: message}, records...)
+	return x.writer.commit(entityOf(kind), to, "alter", catalog.Status{Message: message}, records...)
 }
 
 // renameInViews returns the records for the views that have or read a name.

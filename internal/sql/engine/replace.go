@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
@@ -21,7 +20,7 @@ import (
 
 // replaceMaterialized builds another query for a materialized view, and returns when that has taken over the view's topic. The
 // old query stays if the statement fails.
-func (x *execution) replaceMaterialized(s *syntax.CreateView, v *catalog.View, user auth.Identity) (Result, error) {
+func (x *viewDefinitions) replaceMaterialized(s *syntax.CreateView, v *catalog.View, user auth.Identity) (Result, error) {
 	old, next, err := x.planReplacement(s, v, user)
 	if err != nil {
 		return nil, err
@@ -52,7 +51,7 @@ func (x *execution) replaceMaterialized(s *syntax.CreateView, v *catalog.View, u
 	}
 
 	status := catalog.Status{Message: "Materialized view is being replaced", QueryID: q.ID}
-	result, err := x.commit(entityOf(v.Kind), v.Name, "replace", status, catalog.Put(catalog.QueryRecord, q.ID, &q))
+	result, err := x.writer.commit(entityOf(v.Kind), v.Name, "replace", status, catalog.Put(catalog.QueryRecord, q.ID, &q))
 	if err != nil || x.viewWatcher().Connect == nil { // nothing runs on a cluster in memory
 		return result, err
 	}
@@ -66,10 +65,10 @@ func (x *execution) replaceMaterialized(s *syntax.CreateView, v *catalog.View, u
 }
 
 // planReplacement returns the present query of a materialized view, and the one that a statement would give it.
-func (x *execution) planReplacement(
+func (x *viewDefinitions) planReplacement(
 	s *syntax.CreateView, v *catalog.View, user auth.Identity,
 ) (old, next *catalog.Query, err error) {
-	if old, err = x.changeableView(s.Name); err != nil {
+	if old, err = x.names.changeableView(s.Name); err != nil {
 		return nil, nil, err
 	}
 
@@ -84,23 +83,11 @@ func (x *execution) planReplacement(
 	next.Plan.View.Skip = old.Plan.View.Skip
 	next.Application = x.teamPrefixOf(old) + x.applicationOf(next)
 	next.Pool = old.Pool
-	return old, next, x.checkTeamMayRead(old, next, user)
-}
-
-// checkTeamMayRead keeps a user from outside a view's team from giving it inputs that its owner may not read. Their rows would be
-// in a changelog with the team's prefix.
-func (x *execution) checkTeamMayRead(old, next *catalog.Query, user auth.Identity) error {
-	if prefix := x.teamPrefixOf(old); x.CheckOwner == nil || prefix == "" || prefix == teamPrefix(user, old.Plan.Sink.Topic) {
-		return nil
-	}
-
-	asOwner := *next
-	asOwner.Owner, asOwner.OwnerGroups = old.Owner, old.OwnerGroups
-	return x.CheckOwner(x.ctx, &asOwner)
+	return old, next, x.guard.checkTeamMayRead(old, next, user)
 }
 
 // checkAcyclic refuses a plan that reads its own topic, directly or through other queries.
-func (x *execution) checkAcyclic(pos syntax.Pos, p *plan.Plan) error {
+func (x *viewDefinitions) checkAcyclic(pos syntax.Pos, p *plan.Plan) error {
 	seen := map[string]bool{}
 	for queue := p.Topics(); len(queue) > 0; queue = queue[1:] {
 		topic := queue[0]
@@ -121,7 +108,7 @@ func (x *execution) checkAcyclic(pos syntax.Pos, p *plan.Plan) error {
 
 // isUnchanged reports whether a replacement would only compute the view again, which could lose rows. A script can then be
 // repeated.
-func (x *execution) isUnchanged(old, next *catalog.Query, v *catalog.View) bool {
+func (x *viewDefinitions) isUnchanged(old, next *catalog.Query, v *catalog.View) bool {
 	if old.Replacement != nil || !v.MeansSame(x.catalog.Views[v.Name]) || meaningOf(old) != meaningOf(next) {
 		return false
 	}
@@ -145,12 +132,6 @@ func meaningOf(q *catalog.Query) string {
 
 	text, _ = json.Marshal([]any{p.Root, p.Columns, p.Settings, p.View, q.Owner})
 	return string(text)
-}
-
-// teamPrefixOf returns what comes before the server's part in the name of a query's application.
-func (x *execution) teamPrefixOf(q *catalog.Query) string {
-	prefix, _, _ := strings.Cut(q.Application, ApplicationPrefix(x.ServiceID))
-	return prefix
 }
 
 // SettleReplacement lets the replacement of a view's query take over if it has a result, and abandons it if it cannot get one.

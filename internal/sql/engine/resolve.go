@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/format"
+	"github.com/klamm/klamm/internal/sql/optimize"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/settings"
 	"github.com/klamm/klamm/internal/sql/sqlstate"
@@ -24,78 +24,29 @@ import (
 // maxSampleBytes ends the sampling of a topic with large records early.
 const maxSampleBytes = 8 << 20
 
-// authorize describes a topic, if the user may do an operation on it.
-func (x *execution) authorize(topic string, op kmsg.ACLOperation) (Topic, error) {
-	t, err := x.Cluster.Topic(x.ctx, topic)
-	if errors.Is(err, ErrNoTopic) && x.checkNotOfView(topic) != nil {
-		return t, fmt.Errorf("topic %s: %w; drop its materialized view, and create that again", topic, err)
-	}
-	if errors.Is(err, ErrNoTopic) {
-		return t, fmt.Errorf("topic %s: %w; create it with: klamm topic create %[1]s", topic, err)
-	}
-	if err == nil && !slices.Contains(t.Allowed, op) && !slices.Contains(t.Allowed, kmsg.ACLOperationAll) {
-		err = explain(ErrForbidden, strings.ToLower(op.String()), topic)
-	}
-	if x.topicIDs == nil {
-		x.topicIDs = map[string][16]byte{}
-	}
-	x.topicIDs[topic] = t.ID
-	return t, err
-}
+// resolver turns the names in a query into sources, plans it, and checks what it reads.
+type resolver struct {
+	*attempt
+	guard *guard
+	names *namespace
 
-// declared returns a stream or a table of the catalog, if the user may describe its topic.
-func (x *execution) declared(name syntax.Name) (*plan.Source, error) {
-	if err := x.localize(&name); err != nil {
-		return nil, err
-	}
-
-	if source := x.catalog.Sources[name.Value]; source != nil {
-		// Errors name the columns of a source, so nothing else is checked before this. A source outlives its topic.
-		if _, err := x.Cluster.Topic(x.ctx, source.Topic); err != nil && !errors.Is(err, ErrNoTopic) {
-			return nil, err
-		}
-		return source, nil
-	}
-	if v := x.catalog.Views[name.Value]; v != nil {
-		return nil, name.Pos.Failf(sqlstate.WrongObjectType,
-			"%s has the rows of its query; use its inputs instead", v.Noun())
-	}
-	if x.ProcessingLog.isNamed(name) {
-		return nil, name.Pos.Failf(sqlstate.WrongObjectType,
-			"%s is the server's processing log, which is read-only; to change its columns, "+
-				"declare another stream on topic %s", syntax.Spell(name.Value), x.ProcessingLog.Topic)
-	}
-
-	topics, _ := x.Cluster.Topics(x.ctx) // only for the advice
-	advice := syntax.Suggest(name.Value, x.sourcesOf(topics), "SHOW STREAMS and SHOW TABLES list them")
-	if slices.Contains(topics, name.Spelling) {
-		advice = "declare the topic first, with CREATE STREAM"
-	}
-	return nil, name.Pos.Failf(sqlstate.UndefinedTable,
-		"there is no stream or table %s; %s", syntax.Spell(name.Value), advice)
-}
-
-// sourcesOf returns the sorted names of the sources and views whose topics are among some sorted ones.
-func (x *execution) sourcesOf(topics []string) []string {
-	isHidden := func(topic string) bool {
-		_, found := slices.BinarySearch(topics, topic)
-		return !found
-	}
-
-	return slices.DeleteFunc(x.catalog.Names(), func(name string) bool {
-		return slices.ContainsFunc(x.catalog.TopicsOf(name), isHidden)
-	})
+	// keepsRunning says that the statement goes on after the records that exist now.
+	keepsRunning bool
+	// inferred has the topics whose columns were inferred, so that each use in a query sees the same.
+	inferred map[string]*plan.Source
+	// expanded has the plain views that the statement reads, directly or not.
+	expanded []string
 }
 
 // resolve returns what a name in FROM means: a declared source, a view, or else a topic. The user must be allowed to
 // read it.
-func (x *execution) resolve(name syntax.Name) (*plan.Source, int32, error) {
-	if err := x.localize(&name); err != nil {
+func (x *resolver) resolve(name syntax.Name) (*plan.Source, int32, error) {
+	if err := x.names.localize(&name); err != nil {
 		return nil, 0, err
 	}
 
 	if source := x.catalog.Sources[name.Value]; source != nil {
-		t, err := x.authorize(source.Topic, kmsg.ACLOperationRead)
+		t, err := x.guard.authorize(source.Topic, kmsg.ACLOperationRead)
 		x.meter.Hold(sourceSize(source)) // for its scope and its decoder
 		return source, t.Partitions, err
 	}
@@ -105,10 +56,10 @@ func (x *execution) resolve(name syntax.Name) (*plan.Source, int32, error) {
 	}
 
 	topic := name.Spelling
-	t, err := x.authorize(topic, kmsg.ACLOperationRead)
+	t, err := x.guard.authorize(topic, kmsg.ACLOperationRead)
 	if errors.Is(err, ErrNoTopic) || errors.Is(err, ErrForbidden) && t.Partitions == 0 {
 		topics, listErr := x.Cluster.Topics(x.ctx)
-		sources := x.sourcesOf(topics)
+		sources := x.names.sourcesOf(topics)
 		all := slices.Concat(sources, topics)
 		found := name.Find(len(all), func(i int) string { return all[i] })
 		local, hasSchema := name.CutSchema("public")
@@ -129,7 +80,7 @@ func (x *execution) resolve(name syntax.Name) (*plan.Source, int32, error) {
 			return x.resolve(syntax.Name{Value: all[found[0]]})
 		}
 		topic = all[found[0]]
-		t, err = x.authorize(topic, kmsg.ACLOperationRead)
+		t, err = x.guard.authorize(topic, kmsg.ACLOperationRead)
 	}
 	if err != nil {
 		return nil, 0, err
@@ -155,7 +106,7 @@ func (x *execution) resolve(name syntax.Name) (*plan.Source, int32, error) {
 }
 
 // infer returns the stream for a topic, from its first and last records. If it has none, its subject in the registry decides.
-func (x *execution) infer(topic string) (*plan.Source, error) {
+func (x *resolver) infer(topic string) (*plan.Source, error) {
 	scratch := budget.FromContext(x.ctx).Child()
 	defer scratch.Close()
 
@@ -201,7 +152,7 @@ func (x *execution) infer(topic string) (*plan.Source, error) {
 }
 
 // place finds out which partitions the keys of a source are in.
-func (x *execution) place(s *plan.Source) (plan.Placement, error) {
+func (x *resolver) place(s *plan.Source) (plan.Placement, error) {
 	whole, err := x.Cluster.Spans(x.ctx, s.Topic, exec.Everything())
 	switch {
 	case err != nil || len(whole) <= 1:
@@ -222,7 +173,7 @@ func (x *execution) place(s *plan.Source) (plan.Placement, error) {
 
 // sample returns the first and last records of a topic's partitions. It charges an account for them, and for reading them as
 // JSON.
-func (x *execution) sample(whole []records.Span, account *budget.Account) (sampled []*kgo.Record, err error) {
+func (x *resolver) sample(whole []records.Span, account *budget.Account) (sampled []*kgo.Record, err error) {
 	whole = slices.DeleteFunc(slices.Clone(whole), func(s records.Span) bool { return s.Start == s.End })
 	if len(whole) == 0 {
 		return nil, nil
@@ -274,4 +225,32 @@ func partsOf(sampled []*kgo.Record) (keys, values []format.Sample) {
 		}
 	}
 	return keys, values
+}
+
+// plan plans a query, and optimizes it if it is a pull query.
+func (x *resolver) plan(s *syntax.Select) (*plan.Plan, error) {
+	p, err := x.planner.Query(s)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.CheckOrders(); err != nil || p.Mode != plan.Pull {
+		return p, err
+	}
+
+	err = optimize.Plan(p, optimize.Options{Functions: x.Functions, Meter: x.meter, Records: x.countRecords})
+	if err == nil {
+		x.planner.WarnAboutTimes(p)
+		err = x.checkCapturedTypes(p)
+	}
+	return p, err
+}
+
+// countRecords returns the number of offsets in a topic, which is the most records that it can have.
+func (x *resolver) countRecords(topic string) (count int64, err error) {
+	spans, err := x.Cluster.Spans(x.ctx, topic, exec.Everything())
+	for _, span := range spans {
+		count += span.End - span.Start
+	}
+
+	return count, err
 }

@@ -21,7 +21,7 @@ const (
 
 // inheritRetention gives the topic of a result the longest retention of the query's sources, unless the statement names one.
 // A result has the time of its row, so a shorter retention would delete the results of a backlog at once.
-func (x *execution) inheritRetention(p *plan.Plan, spec plan.TopicSpec) {
+func (x *persistentQueries) inheritRetention(p *plan.Plan, spec plan.TopicSpec) {
 	if spec.HasRetention || !strings.Contains(spec.Configs["cleanup.policy"], "delete") {
 		return
 	}
@@ -55,7 +55,7 @@ func (x *execution) inheritRetention(p *plan.Plan, spec plan.TopicSpec) {
 }
 
 // warnAboutShortRetention warns if a topic is new, and inherits a retention below the brokers' default.
-func (x *execution) warnAboutShortRetention(topic string, inheritedMs int64) {
+func (x *persistentQueries) warnAboutShortRetention(topic string, inheritedMs int64) {
 	if _, err := x.Cluster.Topic(x.ctx, topic); !errors.Is(err, ErrNoTopic) {
 		return
 	}

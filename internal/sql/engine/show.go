@@ -69,7 +69,7 @@ const (
 	QueryUnknown = "UNKNOWN" // this process is no server
 )
 
-func (x *execution) stateOf(q *catalog.Query) QueryState {
+func (x *inspector) stateOf(q *catalog.Query) QueryState {
 	state := QueryState{State: QueryUnknown}
 	if q.Paused {
 		state.State = QueryPaused
@@ -89,7 +89,7 @@ func (x *execution) stateOf(q *catalog.Query) QueryState {
 	return state
 }
 
-func (x *execution) show(s *syntax.Show) (Result, error) {
+func (x *inspector) show(s *syntax.Show) (Result, error) {
 	switch s.What {
 	case "STREAMS":
 		return x.showSources(s, syntax.Stream)
@@ -110,13 +110,13 @@ func (x *execution) show(s *syntax.Show) (Result, error) {
 	case "VARIABLES":
 		return x.showVariables()
 	case "CONNECTORS":
-		return x.showConnectors(s.Only)
+		return x.connectors.showConnectors(s.Only)
 	}
-	return x.showPlugins()
+	return x.connectors.showPlugins()
 }
 
-func (x *execution) showSources(s *syntax.Show, kind syntax.SourceKind) (Result, error) {
-	c, err := x.visible()
+func (x *inspector) showSources(s *syntax.Show, kind syntax.SourceKind) (Result, error) {
+	c, err := x.guard.visible()
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +144,7 @@ func (x *execution) showSources(s *syntax.Show, kind syntax.SourceKind) (Result,
 	return l.with(field, entries)
 }
 
-func (x *execution) showTopics(s *syntax.Show) (Result, error) {
+func (x *inspector) showTopics(s *syntax.Show) (Result, error) {
 	names, err := x.Cluster.Topics(x.ctx)
 	if err != nil {
 		return nil, err
@@ -175,8 +175,8 @@ func isInternalTopic(name string) bool {
 		slices.Contains([]string{"connect-configs", "connect-offsets", "connect-status"}, name)
 }
 
-func (x *execution) showQueries(s *syntax.Show) (Result, error) {
-	c, err := x.visible()
+func (x *inspector) showQueries(s *syntax.Show) (Result, error) {
+	c, err := x.guard.visible()
 	if err != nil {
 		return nil, err
 	}
@@ -213,7 +213,7 @@ func (x *execution) showQueries(s *syntax.Show) (Result, error) {
 }
 
 // runningQuery returns the short form of a query.
-func (x *execution) runningQuery(q *catalog.Query) object {
+func (x *inspector) runningQuery(q *catalog.Query) object {
 	state := x.stateOf(q)
 	entity := object{
 		"id": q.ID, "queryString": q.Statement, "sinks": []string{q.Plan.Sink.Name}, "sinkKafkaTopics": []string{q.Plan.Sink.Topic},
@@ -234,7 +234,7 @@ func (x *execution) runningQuery(q *catalog.Query) object {
 	return entity
 }
 
-func (x *execution) showFunctions() (Result, error) {
+func (x *inspector) showFunctions() (Result, error) {
 	l, entries := x.newListing("function_names", "name", "kind", "category", "description"), []object{}
 	for _, name := range x.Functions.Names() {
 		f := x.Functions.Lookup(name)
@@ -244,7 +244,7 @@ func (x *execution) showFunctions() (Result, error) {
 	return l.with("functions", entries)
 }
 
-func (x *execution) showTypes() (Result, error) {
+func (x *inspector) showTypes() (Result, error) {
 	l, entries := x.newListing("type_list", "name", "type"), object{}
 	for _, name := range slices.Sorted(maps.Keys(x.catalog.Types)) {
 		x.meter.Hold(entityCopies * x.catalog.Types[name].Size())
@@ -254,7 +254,7 @@ func (x *execution) showTypes() (Result, error) {
 	return l.with("types", entries)
 }
 
-func (x *execution) showProperties() (Result, error) {
+func (x *inspector) showProperties() (Result, error) {
 	l := x.newListing("properties", "name", "value", "set_by", "description")
 	entries := []object{{"name": "ksql.service.id", "scope": "KSQL", "value": x.ServiceID, "editable": false}}
 	l.add("ksql.service.id", x.ServiceID, "server", "What separates the SQL services of one cluster.")
@@ -280,7 +280,7 @@ func (x *execution) showProperties() (Result, error) {
 	return l.with("properties", entries)
 }
 
-func (x *execution) showVariables() (Result, error) {
+func (x *inspector) showVariables() (Result, error) {
 	l, entries := x.newListing("variables", "name", "value"), []object{}
 	for _, name := range slices.Sorted(maps.Keys(x.Variables)) {
 		l.add(name, x.Variables[name])

@@ -19,12 +19,12 @@ func (s *Session) Visible(ctx context.Context) (*catalog.Catalog, error) {
 		return nil, fmt.Errorf("read the command topic %s: %w", catalog.Topic(s.ServiceID), err)
 	}
 
-	x := &execution{Session: s, Cluster: s.Cluster, ctx: ctx, catalog: c}
-	return x.visible()
+	x := s.newExecution(ctx, c)
+	return x.guard.visible()
 }
 
-func (x *execution) showViews(s *syntax.Show) (Result, error) {
-	c, err := x.visible()
+func (x *inspector) showViews(s *syntax.Show) (Result, error) {
+	c, err := x.guard.visible()
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +45,7 @@ func (x *execution) showViews(s *syntax.Show) (Result, error) {
 }
 
 // viewEntity describes a view, and how a materialized one is doing. visible is what the user may see.
-func (x *execution) viewEntity(visible *catalog.Catalog, v *catalog.View) object {
+func (x *inspector) viewEntity(visible *catalog.Catalog, v *catalog.View) object {
 	entity := object{
 		"name":         v.Name,
 		"materialized": v.Kind == syntax.MaterializedView,

@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/materialize"
 	"github.com/klamm/klamm/internal/sql/catalog"
+	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/plan"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
@@ -43,13 +44,13 @@ func farTimesNote(q *catalog.Query, f materialize.Faults) string {
 }
 
 // skipErrors lets a materialized view leave out the rows that fail at its last cut. The view restarts on its state.
-func (x *execution) skipErrors(s *syntax.SkipErrors) (Result, error) {
-	table := x.catalog.Sources[x.stored(s.Name).Value]
+func (x *viewMaintenance) skipErrors(s *syntax.SkipErrors) (Result, error) {
+	table := x.catalog.Sources[x.names.stored(s.Name).Value]
 	if s.Kind == syntax.Table && table != nil && table.Kind == syntax.Table && !table.Materialized {
 		return x.acceptLostRecords(table)
 	}
 
-	old, err := x.changeableView(s.Name)
+	old, err := x.names.changeableView(s.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +80,7 @@ func (x *execution) skipErrors(s *syntax.SkipErrors) (Result, error) {
 	rows := fmt.Sprint(before.Errors, " ", plural(before.Errors, "row"))
 	status := catalog.Status{Message: "Materialized view " + syntax.Spell(sink.Name) + " skips " + rows + ".", QueryID: q.ID}
 	record := catalog.Put(catalog.QueryRecord, q.ID, &q)
-	result, err := x.commit(entityOf(syntax.MaterializedView), sink.Name, "alter", status, record)
+	result, err := x.writer.commit(entityOf(syntax.MaterializedView), sink.Name, "alter", status, record)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +93,7 @@ func (x *execution) skipErrors(s *syntax.SkipErrors) (Result, error) {
 
 // awaitSkip returns when the status of a view no longer has some faults, so that the next statement does not fail for them.
 // Otherwise it returns what keeps the view from getting there.
-func (x *execution) awaitSkip(q *catalog.Query, before materialize.Faults) error {
+func (x *viewMaintenance) awaitSkip(q *catalog.Query, before materialize.Faults) error {
 	w, pauses := x.viewWatcher(), backoff.New(shortestViewPause, longestViewPause)
 
 	for began := time.Now(); x.ctx.Err() == nil; pauses.Wait(x.ctx) {
@@ -107,4 +108,28 @@ func (x *execution) awaitSkip(q *catalog.Query, before materialize.Faults) error
 	}
 
 	return context.Cause(x.ctx)
+}
+
+// acceptLostRecords lets queries read a table without the records that its topic has lost so far.
+func (x *viewMaintenance) acceptLostRecords(old *plan.Source) (Result, error) {
+	if err := x.guard.authorizeChange(old); err != nil {
+		return nil, err
+	}
+
+	spans, err := x.Cluster.Spans(x.ctx, old.Topic, exec.Everything())
+	if err != nil {
+		return nil, err
+	}
+	if checkWhole(x.ctx, x.Cluster, []*plan.Source{old}, spans) == nil {
+		return unchanged("%s has no errors to skip", old.Noun())
+	}
+
+	table := *old
+	table.Accepted = nil
+	for _, s := range spans {
+		table.Accepted.Set(s.Topic, s.Partition, s.First)
+	}
+
+	status := catalog.Status{Message: fmt.Sprintf("Table %s goes on without its lost records.", syntax.Spell(table.Name))}
+	return x.writer.commit(string(table.Kind), table.Name, "alter", status, catalog.Put(catalog.SourceRecord, table.Name, &table))
 }

@@ -19,11 +19,11 @@ func (s *Session) Statuses(ctx context.Context) (map[string]catalog.Status, erro
 	if err != nil || len(c.Statuses) == 0 {
 		return nil, err
 	}
-	x := &execution{Session: s, Cluster: s.Cluster, ctx: ctx, catalog: c}
-	if _, err := x.authorize(catalog.Topic(s.ServiceID), kmsg.ACLOperationRead); !errors.Is(err, ErrForbidden) {
+	x := s.newExecution(ctx, c)
+	if _, err := x.guard.authorize(catalog.Topic(s.ServiceID), kmsg.ACLOperationRead); !errors.Is(err, ErrForbidden) {
 		return c.Statuses, err
 	}
-	if c, err = x.visible(); err != nil {
+	if c, err = x.guard.visible(); err != nil {
 		return nil, err
 	}
 	entities := map[string]bool{}

@@ -21,8 +21,8 @@ var ErrUnknownUser = errors.New("views and persistent queries run with their cre
 	"and these brokers do not tell whose a token is; log in with a name and a password")
 
 // member returns who the user is if that is a member of a team, and otherwise zero.
-func (x *execution) member() (auth.Identity, error) {
-	user, err := x.identify()
+func (x *namespace) member() (auth.Identity, error) {
+	user, err := x.guard.identify()
 	if errors.Is(err, ErrUnknownUser) || err == nil && len(user.Teams) == 0 {
 		return auth.Identity{}, nil
 	}
@@ -43,7 +43,7 @@ func teamPrefix(user auth.Identity, topic string) string {
 }
 
 // localize changes a name that the user has written to the team's own, if the catalog has that.
-func (x *execution) localize(name *syntax.Name) error {
+func (x *namespace) localize(name *syntax.Name) error {
 	if x.Identify == nil || name.Spelling == "" || !x.hasTeamNames() {
 		return nil
 	}
@@ -73,7 +73,7 @@ func (x *execution) localize(name *syntax.Name) error {
 }
 
 // hasTeamNames spares most statements the question of who the user is.
-func (x *execution) hasTeamNames() bool {
+func (x *namespace) hasTeamNames() bool {
 	return hasTeamName(x.catalog.Sources) || hasTeamName(x.catalog.Views)
 }
 
@@ -88,7 +88,7 @@ func hasTeamName[T any](entries map[string]T) bool {
 }
 
 // localizeNew is localize for a name that a statement gives to something. It refuses one that the user may not take.
-func (x *execution) localizeNew(name *syntax.Name) error {
+func (x *namespace) localizeNew(name *syntax.Name) error {
 	if err := x.localize(name); err != nil || x.Identify == nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (x *execution) localizeNew(name *syntax.Name) error {
 	return refusal
 }
 
-func (x *execution) isHiddenName(name string) bool {
+func (x *namespace) isHiddenName(name string) bool {
 	return slices.ContainsFunc(x.catalog.TopicsOf(name), func(topic string) bool {
 		_, err := x.Cluster.Topic(x.ctx, topic)
 		return errors.Is(err, ErrForbidden)
@@ -127,7 +127,7 @@ func (x *execution) isHiddenName(name string) bool {
 }
 
 // localized returns a copy of a statement with the catalog's names for what it creates or changes.
-func (x *execution) localized(statement syntax.Statement) (_ syntax.Statement, err error) {
+func (x *namespace) localized(statement syntax.Statement) (_ syntax.Statement, err error) {
 	switch s := statement.(type) {
 	case *syntax.CreateSource:
 		s = new(*s)

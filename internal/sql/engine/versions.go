@@ -15,7 +15,7 @@ import (
 
 // putQuery returns the records that add or replace a query. A stream meets the rows that a table had at its time, so they also
 // make the queries that lead to such a table write all its versions, as far as the user may change those.
-func (x *execution) putQuery(q *catalog.Query) (records []statelog.Record, err error) {
+func (x *persistentQueries) putQuery(q *catalog.Query) (records []statelog.Record, err error) {
 	queries := maps.Clone(x.catalog.Queries)
 	queries[q.ID] = q
 
@@ -38,7 +38,7 @@ func (x *execution) putQuery(q *catalog.Query) (records []statelog.Record, err e
 		}
 	}
 
-	x.warnAboutCuts(q.Plan)
+	x.resolver.warnAboutCuts(q.Plan)
 
 	changed := map[string]bool{}
 	for _, table := range needed {
@@ -48,7 +48,7 @@ func (x *execution) putQuery(q *catalog.Query) (records []statelog.Record, err e
 				continue
 			}
 
-			switch err := x.authorizeChange(writer.Plan.Sink); {
+			switch err := x.guard.authorizeChange(writer.Plan.Sink); {
 			case errors.Is(err, ErrForbidden):
 				isRefused = true
 			case err != nil:
@@ -73,51 +73,13 @@ func (x *execution) putQuery(q *catalog.Query) (records []statelog.Record, err e
 }
 
 // isWrittenAsStream reports whether a table is declared on the topic of a query whose result is a stream.
-func (x *execution) isWrittenAsStream(table *plan.Source) bool {
+func (x *persistentQueries) isWrittenAsStream(table *plan.Source) bool {
 	for _, q := range x.catalog.Queries {
 		if q.Plan.Sink.Topic == table.Topic && q.Plan.Sink.Kind == syntax.Stream {
 			return true
 		}
 	}
 	return false
-}
-
-// warnAboutVersions names the tables whose versions a push query needs and may not get. It changes no other query.
-func (x *execution) warnAboutVersions(p *plan.Plan) {
-	x.warnAboutCuts(p)
-
-	tables, _ := p.JoinedTables()
-	for _, table := range tables {
-		writers := writersBehind(table, x.catalog.Queries)
-		switch {
-		case slices.ContainsFunc(writers, func(q *catalog.Query) bool { return q.Plan.ReordersUpdates() }):
-			x.warn(outdatedRows(table) + "; the query reports the rows that are affected")
-		case slices.ContainsFunc(writers, func(q *catalog.Query) bool { return q.Plan.LosesVersions() }):
-			x.warn(outdatedRows(table) + "; replace that query with " + keepVersions)
-		}
-
-		if i := slices.IndexFunc(writers, func(q *catalog.Query) bool { return q.Paused }); i >= 0 {
-			x.warn(fmt.Sprintf("query %s leads to %s and is paused, so rows wait while it has unread input",
-				writers[i].ID, table.Noun()))
-		}
-	}
-}
-
-// warnAboutCuts warns if a stream is joined with a materialized view, which has no version for each moment.
-func (x *execution) warnAboutCuts(p *plan.Plan) {
-	tables, _ := p.JoinedTables()
-	if len(tables) == 0 {
-		return
-	}
-
-	topics := topicsBehind(tables, x.catalog.Queries)
-	for _, source := range sorted(x.catalog.Sources) {
-		if source.Materialized && topics[source.Topic] {
-			x.warn("rows may meet outdated rows of a materialized view, because it changes only when it commits; " +
-				"join in another materialized view instead")
-			return
-		}
-	}
 }
 
 const keepVersions = settings.KeepVersions + "=true"

@@ -19,7 +19,7 @@ func viewOptions(s *syntax.CreateView) *plan.With {
 }
 
 // warnAboutViewSettings warns about the session's settings that change other queries, but no materialized view.
-func (x *execution) warnAboutViewSettings() {
+func (x *viewDefinitions) warnAboutViewSettings() {
 	ignore := func(name, reason string) {
 		x.warn(fmt.Sprintf("a materialized view ignores %s=%s, because %s", name, x.Overrides[name], reason))
 	}
@@ -36,7 +36,7 @@ func (x *execution) warnAboutViewSettings() {
 }
 
 // inheritOptions gives the plan of a replacement what belongs to the view's topic and pool, and refuses options that differ.
-func (x *execution) inheritOptions(s *syntax.CreateView, old, next *plan.Plan) error {
+func (x *viewDefinitions) inheritOptions(s *syntax.CreateView, old, next *plan.Plan) error {
 	if _, _, err := x.viewTopic(s, ""); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func errFixedOption(s *syntax.CreateView, option string) error {
 }
 
 // useViewFormats gives a view some formats. "" means JSON.
-func (x *execution) useViewFormats(p *plan.Plan, key, value format.Format) error {
+func (x *viewDefinitions) useViewFormats(p *plan.Plan, key, value format.Format) error {
 	if (key.UsesRegistry() || value.UsesRegistry()) && x.Cluster.Registry() == nil {
 		return format.ErrNoRegistry
 	}
@@ -82,7 +82,7 @@ func (x *execution) useViewFormats(p *plan.Plan, key, value format.Format) error
 }
 
 // registerView registers the schemas of a view's topic, if its formats have any, and stores their ids in its plan.
-func (x *execution) registerView(p *plan.Plan) (err error) {
+func (x *viewDefinitions) registerView(p *plan.Plan) (err error) {
 	registry := x.Cluster.Registry()
 	if p.Sink.Value.Format.UsesRegistry() {
 		p.Sink.Value, err = p.ViewValues(registry).RegisterForView(x.ctx)

@@ -22,7 +22,7 @@ import (
 
 // viewTopic chooses the topic of a new materialized view. The default has a random part, because a view that was
 // renamed keeps its topic.
-func (x *execution) viewTopic(s *syntax.CreateView, teamPrefix string) (string, plan.TopicSpec, error) {
+func (x *viewDefinitions) viewTopic(s *syntax.CreateView, teamPrefix string) (string, plan.TopicSpec, error) {
 	with := viewOptions(s)
 	spec := plan.TopicSpec{
 		Partitions: 1,
@@ -48,7 +48,7 @@ func viewTopicConfigs() map[string]string {
 }
 
 // createViewTopic creates the topic of a materialized view, unless an earlier attempt at the statement has.
-func (x *execution) createViewTopic(topic string, spec plan.TopicSpec) error {
+func (x *viewDefinitions) createViewTopic(topic string, spec plan.TopicSpec) error {
 	errExists := fmt.Errorf("topic %s is in use, and a materialized view needs a new one; choose another KAFKA_TOPIC, "+
 		"or leave it out", syntax.Shorten(topic))
 	if topic == catalog.Topic(x.ServiceID) || topic == x.ProcessingLog.Topic || userOfTopic(x.catalog, topic) != "" {
@@ -66,7 +66,7 @@ func (x *execution) createViewTopic(topic string, spec plan.TopicSpec) error {
 	}
 
 	x.createdTopic = topic
-	_, err := x.authorize(topic, kmsg.ACLOperationWrite)
+	_, err := x.guard.authorize(topic, kmsg.ACLOperationWrite)
 	return err
 }
 
@@ -114,15 +114,4 @@ func userOfTopic(c *catalog.Catalog, topic string) string {
 	}
 
 	return ""
-}
-
-// checkNotOfView refuses to write to the topic of a materialized view under another name.
-func (x *execution) checkNotOfView(topic string) error {
-	for _, source := range x.catalog.Sources {
-		if source.Materialized && source.Topic == topic {
-			return fmt.Errorf("topic %s holds %s, which only its query writes; choose another topic", topic, source.Noun())
-		}
-	}
-
-	return nil
 }

@@ -30,7 +30,7 @@ const sumDigits = 38
 type replanner func(ctx context.Context, inferred map[string]*plan.Source) (*plan.Plan, error)
 
 // allowWidening prepares a pull query in the standard dialect for numbers that its samples have lacked.
-func (x *execution) allowWidening(q *Query, s *syntax.Select) {
+func (x *resolver) allowWidening(q *Query, s *syntax.Select) {
 	if len(x.inferred) == 0 || !x.planner.Standard {
 		return
 	}
