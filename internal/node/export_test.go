@@ -30,7 +30,7 @@ func InForce(running Node) string {
 
 // balancerInForce describes what the balancer's next round obeys.
 func (n *instance) balancerInForce() string {
-	var survey controller.Survey
+	var survey controller.Situation
 	if err := n.control.quorum.Decide(context.Background(), survey.Take); err != nil {
 		return err.Error()
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/klamm/klamm/internal/security/quota"
 )
 
-// lookupPatience is how long the addresses of a host with a quota may take to look up.
-const lookupPatience = 2 * time.Second
+// lookupTimeout is how long the addresses of a host with a quota may take to look up.
+const lookupTimeout = 2 * time.Second
 
 // quotas applies the quotas in the metadata to the requests and connections of clients. Hosts can have quotas by name. Nothing
 // waits while their addresses are looked up: until then, the addresses found last count.
@@ -73,7 +73,7 @@ func (q *quotas) run(ctx context.Context) error {
 		q.mu.Unlock()
 		found := map[string][]string{}
 		for host := range hosts {
-			wait, cancel := context.WithTimeout(ctx, lookupPatience)
+			wait, cancel := context.WithTimeout(ctx, lookupTimeout)
 			addresses, err := q.lookup(wait, host)
 			cancel()
 			if ctx.Err() != nil {

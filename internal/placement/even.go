@@ -95,7 +95,7 @@ func (p *Plan) queue(stuck map[*broker]obstacle) []*broker {
 
 	var queue []*broker
 	for _, e := range entries {
-		if e.deviation >= entries[0].deviation-patience {
+		if e.deviation >= entries[0].deviation-waitMargin {
 			queue = append(queue, e.broker)
 		}
 	}

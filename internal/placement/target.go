@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// patience is how much emptier, as a part of its share, a busy broker has to be for a replica to wait for it. A replica that
+// waitMargin is how much emptier, as a part of its share, a busy broker has to be for a replica to wait for it. A replica that
 // went elsewhere would be copied a second time to fill that broker.
-const patience = 0.2
+const waitMargin = 0.2
 
 // need describes the broker that a replica needs.
 type need struct {
@@ -58,7 +58,7 @@ func (p *Plan) target(n need) (*broker, obstacle) {
 			continue
 		case free.broker == nil:
 			return nil, busy
-		case !n.urgent && best.broker.excess(diskBytes) < free.broker.excess(diskBytes)-patience && best.broker != free.broker:
+		case !n.urgent && best.broker.excess(diskBytes) < free.broker.excess(diskBytes)-waitMargin && best.broker != free.broker:
 			return nil, busy
 		}
 		return free.broker, none

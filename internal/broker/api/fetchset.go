@@ -518,7 +518,7 @@ func (f *fetch) due(now time.Time) bool {
 		}
 		return true
 	case !f.flushing:
-		f.flushing, f.deadline = true, now.Add(flushPatience)
+		f.flushing, f.deadline = true, now.Add(flushTimeout)
 	}
 	return false
 }

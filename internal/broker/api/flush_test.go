@@ -273,7 +273,7 @@ func TestFollowersThatHangDelayARequestOnlyOnce(t *testing.T) {
 		}
 		began := time.Now()
 		h.answer(q, 5, new(wire.ListOffsetsResponse))
-		if took := time.Since(began); took != followerPatience {
+		if took := time.Since(began); took != followerTimeout {
 			t.Errorf("the answer takes %s", took)
 		}
 	})

@@ -36,23 +36,23 @@ type partitionAPIs struct {
 	lag      *lagAPI
 }
 
-// flushPatience is how long a reader waits for the disk to have what producers with
+// flushTimeout is how long a reader waits for the disk to have what producers with
 // acks=1 were told is written. A disk that takes longer must not block readers too.
-const flushPatience = 5 * time.Second
+const flushTimeout = 5 * time.Second
 
-// followerPatience is how long a reader waits for the followers of new leaders. They fetch within moments, unless they hang.
-const followerPatience = time.Second
+// followerTimeout is how long a reader waits for the followers of new leaders. They fetch within moments, unless they hang.
+const followerTimeout = time.Second
 
-// tierPatience is how long a request waits for tiered storage. Clients give up after 30 seconds.
-const tierPatience = 25 * time.Second
+// tierTimeout is how long a request waits for tiered storage. Clients give up after 30 seconds.
+const tierTimeout = 25 * time.Second
 
 // waits limits how long all partitions of a request wait together.
 type waits struct{ followers, flush, store context.Context }
 
 func newWaits(ctx context.Context) (waits, context.CancelFunc) {
-	flush, cancel := context.WithTimeout(ctx, flushPatience)
-	followers, end := context.WithTimeout(flush, followerPatience)
-	store, stop := context.WithTimeout(ctx, tierPatience)
+	flush, cancel := context.WithTimeout(ctx, flushTimeout)
+	followers, end := context.WithTimeout(flush, followerTimeout)
+	store, stop := context.WithTimeout(ctx, tierTimeout)
 	return waits{followers, flush, store}, func() { stop(); end(); cancel() }
 }
 

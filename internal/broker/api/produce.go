@@ -360,11 +360,11 @@ func (api *produceAPI) answerProduce(s *scratch, h *produceHead, slots []slot, c
 		if l.err == nil {
 			a.BaseOffset, a.LogAppendTimeMs = e.BaseOffset, e.AppendTime
 			a.LogStartOffset = l.partition.Start()
-			if !committed(l.partition, h.acks, e.LastOffset, l.produced.Cuts) {
+			if !committed(l.partition, h.acks, e.LastOffset, l.produced.Truncations) {
 				if park == nil {
 					park = api.newParked()
 				}
-				park.waits = append(park.waits, produceWait{partition: l.partition, last: e.LastOffset, cuts: l.produced.Cuts, place: i, code: w.Len() + 4})
+				park.waits = append(park.waits, produceWait{partition: l.partition, last: e.LastOffset, truncations: l.produced.Truncations, place: i, code: w.Len() + 4})
 			}
 		} else {
 			if !l.mirrored {
@@ -447,12 +447,12 @@ type parkedProduce struct {
 
 // produceWait is one partition of a parked response.
 type produceWait struct {
-	partition *replica.Partition
-	last      int64
-	cuts      uint32 // of the partition when the records were appended
-	place     int    // among the partitions of the response
-	code      int    // position of the error code in the reply's buffer
-	lost      bool   // another broker leads by now
+	partition   *replica.Partition
+	last        int64
+	truncations uint32 // of the partition when the records were appended
+	place       int    // among the partitions of the response
+	code        int    // position of the error code in the reply's buffer
+	lost        bool   // another broker leads by now
 }
 
 // newParked returns a parkedProduce from the pool, which Drop gives back.
@@ -465,8 +465,8 @@ func (api *produceAPI) newParked() *parkedProduce {
 
 // committed reports whether a producer may get its response. Records that were cut off while another broker led never
 // are, even if the high watermark has passed what replaced them.
-func committed(p *replica.Partition, acks int16, last int64, cuts uint32) bool {
-	return p.Committed(acks, last) && p.Cuts() == cuts
+func committed(p *replica.Partition, acks int16, last int64, truncations uint32) bool {
+	return p.Committed(acks, last) && p.Truncations() == truncations
 }
 
 // Await implements rpc.Parked.
@@ -503,7 +503,7 @@ func (p *parkedProduce) watchOf(int32) *replica.Watch { return &p.watch }
 
 // settle reports whether a partition has its outcome. It writes an error if the partition will not commit the records.
 func (p *parkedProduce) settle(w *produceWait, r *rpc.Reply, now time.Time) bool {
-	if committed(w.partition, p.acks, w.last, w.cuts) {
+	if committed(w.partition, p.acks, w.last, w.truncations) {
 		return true
 	}
 
@@ -513,7 +513,7 @@ func (p *parkedProduce) settle(w *produceWait, r *rpc.Reply, now time.Time) bool
 	var err code.Error
 	switch {
 	// This comes first, because the log of a deleted topic fails too.
-	case !leading, w.partition.Cuts() != w.cuts, w.partition.CutOff(now):
+	case !leading, w.partition.Truncations() != w.truncations, w.partition.CutOff(now):
 		err = code.NotLeaderOrFollower
 	case w.partition.Log().Failed() != nil:
 		err = code.Error(olderStorageError(int16(code.KafkaStorageError), p.version, 4))

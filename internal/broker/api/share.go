@@ -31,8 +31,8 @@ type shareAPIs struct {
 	throttles *throttles
 }
 
-// storePatience is how long a member waits until its acknowledgements are stored.
-const storePatience = 10 * time.Second
+// storeTimeout is how long a member waits until its acknowledgements are stored.
+const storeTimeout = 10 * time.Second
 
 // longestMember limits the ids of members. Clients use UUIDs.
 const longestMember = 36
@@ -60,7 +60,7 @@ func (api *shareAPIs) shareFetch(c *rpc.Call, q *wire.ShareFetchRequest, r *rpc.
 	f.wait = time.Duration(max(q.MaxWaitMs, 0)) * time.Millisecond
 	f.until = c.Arrived.Add(f.wait)
 	if f.deadline = f.until; acks {
-		f.deadline = c.Arrived.Add(storePatience)
+		f.deadline = c.Arrived.Add(storeTimeout)
 		for i := range q.Topics {
 			t := &q.Topics[i]
 			for k := range t.Partitions {
@@ -89,7 +89,7 @@ func (api *shareAPIs) shareAcknowledge(c *rpc.Call, q *wire.ShareAcknowledgeRequ
 	if err != nil {
 		return f.refused(err)
 	}
-	f.deadline = c.Arrived.Add(storePatience)
+	f.deadline = c.Arrived.Add(storeTimeout)
 	for i := range q.Topics {
 		for _, p := range q.Topics[i].Partitions {
 			if len(p.AcknowledgementBatches) > 0 {

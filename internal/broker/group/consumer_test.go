@@ -27,7 +27,7 @@ func consumerRecords(group string) []machine.Record {
 	}
 }
 
-func TestAJournalTellsWhyAGroupRebalanced(t *testing.T) {
+func TestAHistoryTellsWhyAGroupRebalanced(t *testing.T) {
 	w := newWorld(t, 1)
 	beat := func(id string, epoch int32) *wire.ConsumerGroupHeartbeatResponse {
 		req := &wire.ConsumerGroupHeartbeatRequest{GroupId: "g", MemberId: id, MemberEpoch: epoch, RebalanceTimeoutMs: -1}

@@ -118,7 +118,7 @@ func (r *run) cleanup() {
 		}
 	}
 	r.settleKept()
-	r.m.forgetJournals()
+	r.m.forgetHistories()
 	for producer, last := range r.m.ended {
 		if r.env.Now.Sub(last.at) >= r.m.o.CheckInterval { // no request takes that long
 			delete(r.m.ended, producer)

@@ -55,7 +55,7 @@ type anyGroup interface {
 	// listedType is the protocol type in ListGroups.
 	listedType() string
 	size() int
-	// generationID is the epoch or generation, and seats are the members, for the journal.
+	// generationID is the epoch or generation, and seats are the members, for the history.
 	generationID() int32
 	seats() []Seat
 

@@ -66,13 +66,13 @@ type Machine struct {
 	cleanup       deadline
 	// ended has the last marker of each producer that has ended a transaction lately. A commit that arrives late must not begin
 	// another one.
-	ended    map[int64]ending
-	stats    Stats
-	hashes   topicHashes
-	journals map[string]*journal // by group
-	timeouts knownTimeouts
-	decision run    // the last one, whose memory is used again
-	cut      []byte // what records were cut from last; the rest is free
+	ended     map[int64]ending
+	stats     Stats
+	hashes    topicHashes
+	histories map[string]*rebalanceHistory // by group
+	timeouts  knownTimeouts
+	decision  run    // the last one, whose memory is used again
+	cut       []byte // what records were cut from last; the rest is free
 }
 
 var _ machine.Machine = (*Machine)(nil)
@@ -84,7 +84,7 @@ func New(o Options) *Machine {
 		groups:        make(map[string]anyGroup),
 		shares:        make(map[string]*shareGroup),
 		changed:       make(map[anyGroup]struct{}),
-		journals:      make(map[string]*journal),
+		histories:     make(map[string]*rebalanceHistory),
 		offsets:       newOffsets(),
 		kept:          make(keptOffsets),
 		foreign:       make(map[string][]byte),
@@ -106,7 +106,7 @@ func (m *Machine) Loaded(env machine.Env) (machine.Output, error) {
 			return machine.Output{}, fmt.Errorf("group: %w", err)
 		}
 		if g := m.groups[id]; g.size() > 0 {
-			m.journal(id).open(g)
+			m.rebalanceHistory(id).open(g)
 		}
 	}
 	r.evictInherited()

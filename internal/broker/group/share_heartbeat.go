@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// patience is how long a member waits at most for its first partitions, while their state is being initialized. Apache
+	// assignmentWait is how long a member waits at most for its first partitions, while their state is being initialized. Apache
 	// Kafka tells it to come back after the heartbeat interval, usually 5 seconds.
-	patience = 2 * time.Second
+	assignmentWait = 2 * time.Second
 	// initializeRetry is how long to wait after the share coordinator could not initialize partitions.
 	initializeRetry = 5 * time.Second
 )
@@ -142,7 +142,7 @@ func (r *run) shareHeartbeat(q *wire.ShareGroupHeartbeatRequest, client Client) 
 	}
 	if g.asking && len(mem.assigned) == 0 && joins && r.env.Ticket != 0 {
 		if g.waiting = append(g.waiting, waitingMember{r.env.Ticket, mem.id}); !g.late.IsSet() {
-			r.m.deadlines.Set(&g.late, r.env.Now.Add(patience))
+			r.m.deadlines.Set(&g.late, r.env.Now.Add(assignmentWait))
 		}
 		return nil
 	}

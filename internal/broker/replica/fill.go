@@ -25,8 +25,8 @@ type Fill struct {
 	log   *replicaLog
 	tier  *tierState
 
-	// cuts is the log's count of truncations after it was emptied for this attempt.
-	cuts uint32
+	// truncations is the log's count of truncations after it was emptied for this attempt.
+	truncations uint32
 }
 
 // Append appends batches with the offsets and epochs that they have. The caller has checked the bytes.
@@ -74,4 +74,6 @@ func (f *Fill) commit() error {
 }
 
 // active reports whether the log still belongs to this attempt. mu is held.
-func (f *Fill) active() bool { return f.life.State().Fills() && f.log.cuts.Load() == f.cuts }
+func (f *Fill) active() bool {
+	return f.life.State().Fills() && f.log.truncations.Load() == f.truncations
+}

@@ -29,7 +29,7 @@ func (p *Partition) followsIn(epoch int32) bool {
 // when it moves to another log directory, and for a moment both have asked: without this, records that one of them
 // appends could leave a gap behind what the other one truncates. mu is held.
 func (p *Partition) stands(at position) bool {
-	return p.followsIn(at.leaderEpoch) && p.Log().Bounds().End == at.end && p.Cuts() == at.cuts
+	return p.followsIn(at.leaderEpoch) && p.Log().Bounds().End == at.end && p.Truncations() == at.truncations
 }
 
 // position is what a follower tells its leader about its log, and in which leader epoch.
@@ -41,7 +41,7 @@ type position struct {
 	epoch     int32 // the latest one in its log, or -1
 
 	leaderEpoch int32
-	cuts        uint32 // see replicaLog.cuts
+	truncations uint32 // see replicaLog.truncations
 }
 
 // position returns where to continue to fetch in a leader epoch.
@@ -61,7 +61,7 @@ func (p *Partition) position(epoch int32) (position, error) {
 	b := p.Log().Bounds()
 	return position{
 		end: b.End, flushed: p.log.flushedEnd(b), start: b.Start, watermark: p.state.Watermark(), epoch: p.Log().LastEpoch(),
-		leaderEpoch: epoch, cuts: p.Cuts(),
+		leaderEpoch: epoch, truncations: p.Truncations(),
 	}, nil
 }
 

@@ -234,9 +234,9 @@ func (p *Partition) write(entries []*Produced, o *AppendOptions) (wrote bool, er
 	epoch := p.state.LeaderEpoch()
 	var few [16]*commitlog.Entry // on the stack, large enough for most calls
 	list := few[:0]
-	cuts := p.log.cuts.Load()
+	truncations := p.log.truncations.Load()
 	for _, e := range entries {
-		e.Cuts = cuts
+		e.Truncations = truncations
 		if e.good() && (p.writer.mirror == "" || p.writer.admit(&e.Entry, p.Log(), p.logID())) {
 			list = append(list, &e.Entry)
 		}
@@ -274,10 +274,10 @@ func (p *Partition) Committed(acks int16, last int64) bool {
 	return every == math.MaxInt64 || last+1-p.Log().Bounds().Flushed < every
 }
 
-// Cuts returns how often records were removed from the log's end, which happens only
+// Truncations returns how often records were removed from the log's end, which happens only
 // while another broker leads. Records that were appended when it had another value may
 // have been replaced by others, even if this broker leads again.
-func (p *Partition) Cuts() uint32 { return p.log.cuts.Load() }
+func (p *Partition) Truncations() uint32 { return p.log.truncations.Load() }
 
 // UnderMinISR reports whether this broker leads the partition and has fewer in-sync
 // replicas than acks=all requires.
@@ -304,7 +304,7 @@ func (p *Partition) Followed(q *ReadQuery, now time.Time) error {
 	welcome := err == nil && p.welcome(slow, now)
 	moved := err == nil && p.advance()
 	moved = err == nil && p.state.Starts(q.FollowerID, q.FollowerStart) || moved
-	joins := welcome && p.state.Joins(q.FollowerID, now) && now.Sub(p.refused) > patience
+	joins := welcome && p.state.Joins(q.FollowerID, now) && now.Sub(p.refused) > rejoinDelay
 	p.handover.noteFetch(p.state, p.proposer)
 	behind := err == nil && !p.state.CaughtUp()
 	p.mu.Unlock()

@@ -20,9 +20,9 @@ type replicaLog struct {
 	destination atomic.Pointer[place]
 
 	hw atomic.Int64
-	// cuts counts how often records were removed from the log's end. Producers whose records
+	// truncations counts how often records were removed from the log's end. Producers whose records
 	// were appended before the last time may have lost them.
-	cuts atomic.Uint32
+	truncations atomic.Uint32
 
 	// The partition's mu guards the fields below, and has to be held for the methods that use them.
 

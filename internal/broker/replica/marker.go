@@ -58,14 +58,15 @@ func (p *Partition) EndTransaction(ctx context.Context, m Marker) error {
 	if e.Entry.Err != nil {
 		return e.Entry.Err
 	}
-	return p.await(ctx, e.Entry.LastOffset, e.Cuts)
+	return p.await(ctx, e.Entry.LastOffset, e.Truncations)
 }
 
-// await waits until the in-sync replicas have the records up to offset last, which were appended when Cuts returned cuts.
-func (p *Partition) await(ctx context.Context, last int64, cuts uint32) error {
+// await waits until the in-sync replicas have the records up to offset last, which were appended when Truncations returned
+// truncations.
+func (p *Partition) await(ctx context.Context, last int64, truncations uint32) error {
 	return p.until(ctx, func() (bool, error) {
 		committed := p.Committed(-1, last)
-		if p.Cuts() != cuts {
+		if p.Truncations() != truncations {
 			return false, code.NotLeaderOrFollower
 		}
 		return committed, nil

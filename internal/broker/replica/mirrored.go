@@ -132,7 +132,7 @@ func (p *Partition) AppendMirrored(ctx context.Context, e *Produced, a mirroring
 	if err != nil {
 		return err
 	}
-	return p.followStart(ctx, min(start, e.Entry.LastOffset+1), e.Cuts)
+	return p.followStart(ctx, min(start, e.Entry.LastOffset+1), e.Truncations)
 }
 
 // startLimit returns the offset that the start must not pass, because a failover may truncate the log there.
@@ -200,19 +200,19 @@ func (p *Partition) writeMirrored(e *Produced, batches []byte, a mirroring.Appen
 		p.handover.acked = end
 	}
 
-	e.Cuts = p.Cuts()
+	e.Truncations = p.Truncations()
 	e.Entry.BaseOffset, e.Entry.LastOffset = a.End, end-1
 	return end > a.End, nil
 }
 
-// followStart moves the start up to the source's, once the records before it are committed. They were in the log when Cuts
-// returned cuts.
-func (p *Partition) followStart(ctx context.Context, start int64, cuts uint32) error {
+// followStart moves the start up to the source's, once the records before it are committed. They were in the log when Truncations
+// returned truncations.
+func (p *Partition) followStart(ctx context.Context, start int64, truncations uint32) error {
 	if start <= p.Start() {
 		return nil
 	}
 
-	if err := p.await(ctx, start-1, cuts); err != nil {
+	if err := p.await(ctx, start-1, truncations); err != nil {
 		return err
 	}
 	if err := p.advanceStart(ctx, start); err != nil {

@@ -41,16 +41,16 @@ type move struct {
 
 	order    *moveOrder
 	from, to *place
-	// cuts is the log's count of truncations when the copy began. After another one, the copy may have records that the
+	// truncations is the log's count of truncations when the copy began. After another one, the copy may have records that the
 	// log has lost.
-	cuts uint32
+	truncations uint32
 }
 
 // copy copies the log, and leaves the copy attached to it, with everything on disk.
 func (m *move) copy(ctx context.Context) error {
 	from, to := m.from.log, m.to.log
 	start := from.Bounds().Start
-	m.cuts = m.log.cuts.Load()
+	m.truncations = m.log.truncations.Load()
 
 	if start > 0 || to.Bounds().End > 0 { // it may be what an interrupted move has left
 		if err := to.ResetWith(start, from.Producers().SeedAt(start)); err != nil {
@@ -148,7 +148,7 @@ func (m *move) attach() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	if m.life.State().Busy() || m.log.cuts.Load() != m.cuts {
+	if m.life.State().Busy() || m.log.truncations.Load() != m.truncations {
 		return errors.New("the log was truncated during the move")
 	}
 

@@ -622,7 +622,7 @@ func TestAFollowerWithoutAJournalBeginsAtItsStart(t *testing.T) {
 // KAFKA-13207: a response is about a leader epoch that has ended meanwhile.
 // from is the position of a follower in a leader epoch that may have ended.
 func (p *Partition) from(epoch int32) position {
-	return position{end: p.Log().Bounds().End, leaderEpoch: epoch, cuts: p.Cuts()}
+	return position{end: p.Log().Bounds().End, leaderEpoch: epoch, truncations: p.Truncations()}
 }
 
 // A partition that moves to another log directory has two fetchers for a moment, and both get answers.

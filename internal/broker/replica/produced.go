@@ -16,8 +16,8 @@ type Produced struct {
 	Entry commitlog.Entry
 	// RecordErrors name the records at fault when Entry.Err is INVALID_RECORD or INVALID_TIMESTAMP (KIP-467).
 	RecordErrors []record.RecordError
-	// Cuts is what Partition.Cuts returned when the records were appended.
-	Cuts uint32
+	// Truncations is what Partition.Truncations returned when the records were appended.
+	Truncations uint32
 	// Converted says that the log got a copy of the records, compressed again or in the current format.
 	Converted bool
 }

@@ -30,9 +30,9 @@ type proposer struct {
 }
 
 const (
-	// patience is how long a follower that the controller has refused is not proposed again,
+	// rejoinDelay is how long a follower that the controller has refused is not proposed again,
 	// unless the metadata changes before.
-	patience = 200 * time.Millisecond
+	rejoinDelay = 200 * time.Millisecond
 	// reportedRefusals is how many changes in a row the controller refuses before that is logged. A few are normal while a broker
 	// restarts.
 	reportedRefusals = 5

@@ -161,7 +161,7 @@ func (p *Partition) excerpt(q *wire.ReadReplicaRequest) (commitlog.Excerpt, erro
 		return commitlog.Excerpt{}, code.ReplicaNotAvailable
 	}
 
-	l, cuts := p.Log(), p.Cuts()
+	l, truncations := p.Log(), p.Truncations()
 	b := l.Bounds()
 	limit := b.HighWatermark
 	if epoch, leads := p.Leading(); leads && epoch == q.LeaderEpoch {
@@ -172,7 +172,7 @@ func (p *Partition) excerpt(q *wire.ReadReplicaRequest) (commitlog.Excerpt, erro
 	}
 
 	e, err := l.Excerpt(q.FromOffset, min(q.ToOffset, limit))
-	if p.Cuts() != cuts || p.phase().Busy() {
+	if p.Truncations() != truncations || p.phase().Busy() {
 		return commitlog.Excerpt{}, code.ReplicaNotAvailable
 	}
 	return e, err

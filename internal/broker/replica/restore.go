@@ -18,7 +18,7 @@ func (p *Partition) BeginFill(offset int64) (*Fill, error) {
 		return nil, ErrNotFilling
 	}
 
-	fill := &Fill{mu: &p.mu, life: &p.life, state: p.state, log: &p.log, tier: &p.tier, cuts: p.Cuts()}
+	fill := &Fill{mu: &p.mu, life: &p.life, state: p.state, log: &p.log, tier: &p.tier, truncations: p.Truncations()}
 	if b := p.Log().Bounds(); b.Start == offset && b.End == offset {
 		p.mu.Unlock()
 		return fill, nil
@@ -27,7 +27,7 @@ func (p *Partition) BeginFill(offset int64) (*Fill, error) {
 	if err := p.shortenAndUnlock(lifecycle.Empty, func(l *commitlog.Log) error { return l.ResetTo(offset) }); err != nil {
 		return nil, err
 	}
-	fill.cuts++
+	fill.truncations++
 	return fill, nil
 }
 

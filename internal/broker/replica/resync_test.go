@@ -187,7 +187,7 @@ func TestReplicaThatMissedNoPurgeKeepsItsLog(t *testing.T) {
 		leader.churn()
 		c.brokers[3].start()
 		c.agree("[later]")
-		if n := c.brokers[3].partition("t").Cuts(); n > 0 {
+		if n := c.brokers[3].partition("t").Truncations(); n > 0 {
 			t.Errorf("the log was emptied %d times", n)
 		}
 	})
@@ -218,7 +218,7 @@ func TestThrottledReplicaGetsTheTombstonesThatItNeeds(t *testing.T) {
 				}
 				time.Sleep(time.Minute)
 				c.agree("[later stays]")
-				if n := slow.Cuts(); n > 0 && !failover {
+				if n := slow.Truncations(); n > 0 && !failover {
 					t.Errorf("the copy started over %d times", n)
 				}
 			})

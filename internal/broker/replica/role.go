@@ -144,7 +144,7 @@ func (p *Partition) resumeAndUnlock() (err error) {
 	p.state.Cut(b.End)
 	p.state.Raise(b.Start)
 	p.setHighWatermark()
-	p.log.cuts.Add(1)
+	p.log.truncations.Add(1)
 
 	// The lock is not released in between, or a later decision could come before the postponed one.
 	if d := p.life.Resume(); d != nil {

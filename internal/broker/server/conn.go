@@ -427,7 +427,7 @@ func (c *conn) awaitMemory(short func() bool, privilege chan<- struct{}, what st
 		return nil
 	}
 	// Connections that keep memory without using it are closed earlier than those that wait for it.
-	t := time.NewTimer(3 * c.s.budgetPatience)
+	t := time.NewTimer(3 * c.s.budgetTimeout)
 	defer t.Stop()
 	c.state.Store(stateStarved)
 	select {

@@ -56,10 +56,10 @@ type Config struct {
 	Descriptors *disk.Descriptors
 	// DrainTimeout is how long a stop waits for replies that clients still have to get; the default is 2 s.
 	DrainTimeout time.Duration
-	// BudgetPatience is how long a connection may keep memory while others wait for it: for a request
+	// BudgetTimeout is how long a connection may keep memory while others wait for it: for a request
 	// that stops arriving, or for a reply that the client does not read. The default is 10 s.
 	// Waiting connections are closed after three times as long.
-	BudgetPatience time.Duration
+	BudgetTimeout time.Duration
 	// Clock is the machine's wall clock.
 	Clock wall.Clock
 }
@@ -100,22 +100,22 @@ type Limits struct {
 }
 
 const (
-	defaultRequestMax = 100 << 20
-	defaultReadAhead  = 1 << 20
-	defaultIdle       = 10 * time.Minute
-	defaultDrain      = 2 * time.Second
-	defaultPatience   = 10 * time.Second
+	defaultRequestMax    = 100 << 20
+	defaultReadAhead     = 1 << 20
+	defaultIdle          = 10 * time.Minute
+	defaultDrain         = 2 * time.Second
+	defaultBudgetTimeout = 10 * time.Second
 )
 
 // Server serves a table of APIs on its listeners.
 type Server struct {
-	cfg            Config
-	log            *slog.Logger
-	metrics        *metrics
-	listeners      []*listener
-	maxRequest     int
-	readAhead      int
-	budgetPatience time.Duration
+	cfg           Config
+	log           *slog.Logger
+	metrics       *metrics
+	listeners     []*listener
+	maxRequest    int
+	readAhead     int
+	budgetTimeout time.Duration
 
 	budget      *budget
 	works       sync.Pool // *work
@@ -163,8 +163,8 @@ func New(cfg Config, table rpc.Table, log *slog.Logger, reg prometheus.Registere
 	if cfg.DrainTimeout <= 0 {
 		cfg.DrainTimeout = defaultDrain
 	}
-	if cfg.BudgetPatience <= 0 {
-		cfg.BudgetPatience = defaultPatience
+	if cfg.BudgetTimeout <= 0 {
+		cfg.BudgetTimeout = defaultBudgetTimeout
 	}
 	if cfg.Listen == nil {
 		lc := net.ListenConfig{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 5 * time.Minute, Interval: time.Minute, Count: 3}}
@@ -174,7 +174,7 @@ func New(cfg Config, table rpc.Table, log *slog.Logger, reg prometheus.Registere
 	}
 	s := &Server{
 		cfg: cfg, log: log, metrics: newMetrics(reg),
-		maxRequest: cfg.SocketRequestMaxBytes, readAhead: max(cfg.ReadAheadBytes, normal), budgetPatience: cfg.BudgetPatience,
+		maxRequest: cfg.SocketRequestMaxBytes, readAhead: max(cfg.ReadAheadBytes, normal), budgetTimeout: cfg.BudgetTimeout,
 		budget:    newBudget(cfg.QueuedMaxRequestBytes),
 		admission: newAdmission(cfg.Limits, cfg.Descriptors),
 		warnings:  bucket{rate: 20},

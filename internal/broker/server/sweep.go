@@ -20,7 +20,7 @@ func (s *Server) sweepUntilStopped() {
 	if idle := s.cfg.ConnectionsMaxIdle; idle > 0 {
 		every = max(min(every, idle/4), 10*time.Millisecond)
 	}
-	every = min(every, s.budgetPatience)
+	every = min(every, s.budgetTimeout)
 	t := time.NewTimer(cadence.Until(every))
 	defer t.Stop()
 	for {
@@ -54,8 +54,8 @@ func (s *Server) sweep(now time.Time) {
 			if c.sending.Load() || state != stateBusy {
 				expired = append(expired, c)
 			}
-		case short && !c.internal() && ((state == statePartial || c.sending.Load()) && silent > s.budgetPatience ||
-			c.held.Load() > 0 && time.Duration(clock-c.holding.Load()) > s.budgetPatience):
+		case short && !c.internal() && ((state == statePartial || c.sending.Load()) && silent > s.budgetTimeout ||
+			c.held.Load() > 0 && time.Duration(clock-c.holding.Load()) > s.budgetTimeout):
 			stalled = append(stalled, c)
 		case state == stateIdle && silent > settled:
 			rest = append(rest, c)

@@ -11,9 +11,9 @@ import (
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
-// patience returns how long a cluster counts as running after a mark: three renewals, and the second to which stores
+// markValidity returns how long a cluster counts as running after a mark: three renewals, and the second to which stores
 // round their times.
-func patience(interval time.Duration) time.Duration { return 3*interval + time.Second }
+func markValidity(interval time.Duration) time.Duration { return 3*interval + time.Second }
 
 // Activity looks for signs that another cluster runs. It may have this one's id.
 func (e *Engine) Activity(ctx context.Context, cluster string, q tiering.WatchQuery) (*tiering.Activity, error) {
@@ -36,8 +36,8 @@ func (e *Engine) Activity(ctx context.Context, cluster string, q tiering.WatchQu
 			continue
 		}
 
-		note(mark.String(), mark.modified, patience(mark.Interval))
-		if until := mark.modified.Add(patience(mark.Interval)); until.After(markedUntil) {
+		note(mark.String(), mark.modified, markValidity(mark.Interval))
+		if until := mark.modified.Add(markValidity(mark.Interval)); until.After(markedUntil) {
 			markedUntil = until
 		}
 	}

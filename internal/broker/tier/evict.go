@@ -8,9 +8,9 @@ import (
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
-// confirmPatience is how long confirmations fail before that is a problem. A broker that has just started may have no
+// confirmTimeout is how long confirmations fail before that is a problem. A broker that has just started may have no
 // mark yet, and one whose metadata is behind looks for a manifest that was replaced.
-const confirmPatience = 10 * time.Second
+const confirmTimeout = 10 * time.Second
 
 // evict deletes the segments that are uploaded and beyond local retention; on a crowded disk, all that are uploaded.
 func (p *partition) evict(now time.Time, crowded bool) {

@@ -135,7 +135,7 @@ func (m *marker) renew(ctx context.Context) error {
 
 	for _, old := range found {
 		replaced := old.Process == mark.Process && old.Sequence <= mark.Sequence-keptMarks
-		expired := old.Broker == mark.Broker && found[i].modified.Sub(old.modified) > max(markLifetime, patience(old.Interval))
+		expired := old.Broker == mark.Broker && found[i].modified.Sub(old.modified) > max(markLifetime, markValidity(old.Interval))
 		if !replaced && !expired {
 			continue
 		}

@@ -55,7 +55,7 @@ func (p *partition) problems() (all []tiering.Problem) {
 
 	add(tiering.OtherOwner, &p.disowned, 0)
 	for _, c := range []*check{&p.confirmed, &p.verified, &p.scrubbed} {
-		add(tiering.NotInStore, &c.failure, confirmPatience)
+		add(tiering.NotInStore, &c.failure, confirmTimeout)
 	}
 	if l := p.leader.Load(); l != nil {
 		add(tiering.DisablingStalled, &l.stalled, 0)

@@ -24,7 +24,7 @@ func (e *Engine) noteUnmarkedUploads(
 
 	return e.visitUploads(ctx, v.image, cluster, func(o objectstore.Object) {
 		if o.Modified.After(markedUntil) {
-			note(o.Key, o.Modified, interval+patience(e.cfg.MarkInterval))
+			note(o.Key, o.Modified, interval+markValidity(e.cfg.MarkInterval))
 		}
 	})
 }

@@ -114,8 +114,8 @@ type importing struct {
 	configs     configs // from -c
 	dry         *bool
 
-	// surveyed says that the input was read before the import. Otherwise these fields are set after it.
-	surveyed    bool
+	// previewed says that the input was read before the import. Otherwise these fields are set after it.
+	previewed   bool
 	description description
 	summary     summary
 	// onlyNotes says that the input is one of the files beside an export.
@@ -192,20 +192,20 @@ func (i *importing) run(c *cobra.Command) error {
 	}
 
 	// A pipe is only copied to a file if necessary, because it may be large or endless.
-	i.surveyed = canSeek(in) || *i.dry || i.begun.Done || i.topic == registryTopic || i.keepOffsets
-	if !i.surveyed && !there {
+	i.previewed = canSeek(in) || *i.dry || i.begun.Done || i.topic == registryTopic || i.keepOffsets
+	if !i.previewed && !there {
 		buffered := bufio.NewReader(in)
 		in = buffered
-		i.surveyed = i.partitions == 0 || isBinary(buffered) || beginsLikeNote(buffered)
+		i.previewed = i.partitions == 0 || isBinary(buffered) || beginsLikeNote(buffered)
 	}
-	if i.surveyed {
+	if i.previewed {
 		twice, remove, err := seekable(in)
 		if err != nil {
 			return failure.Input(err, "could not read %s", where)
 		}
 		defer remove()
 
-		if err := i.survey(ctx, twice, where, there); err != nil {
+		if err := i.preview(ctx, twice, where, there); err != nil {
 			return err
 		}
 		in = twice
@@ -254,8 +254,8 @@ func (i *importing) look(ctx context.Context) (there bool, err error) {
 	return true, nil
 }
 
-// survey reads the input without importing it, and rewinds it.
-func (i *importing) survey(ctx context.Context, r io.ReadSeeker, where string, there bool) error {
+// preview reads the input without importing it, and rewinds it.
+func (i *importing) preview(ctx context.Context, r io.ReadSeeker, where string, there bool) error {
 	from, err := r.Seek(0, io.SeekCurrent)
 	if err != nil {
 		return failure.Input(err, "could not read %s", where)
@@ -325,7 +325,7 @@ func (i *importing) prepareTopic(ctx context.Context, there bool) (err error) {
 	}
 
 	switch {
-	case there && i.surveyed:
+	case there && i.previewed:
 		return i.checkExisting(ctx)
 	case there:
 		return nil
@@ -424,7 +424,7 @@ func (i *importing) write(ctx context.Context, r io.Reader, where string) error 
 		}
 	}
 
-	if fail == nil && !i.surveyed {
+	if fail == nil && !i.previewed {
 		fail = i.describeInput(in)
 	}
 	if fail == nil { // the groups of a damaged export can be restored too
@@ -441,7 +441,7 @@ func (i *importing) write(ctx context.Context, r io.Reader, where string) error 
 	}
 
 	a.Say("imported into %s: %s", i.topic, app.Summary(n, bytes, "", time.Since(start)))
-	if pendingErr != nil || i.surveyed {
+	if pendingErr != nil || i.previewed {
 		return pendingErr
 	}
 	if err := i.checkExisting(ctx); err != nil {

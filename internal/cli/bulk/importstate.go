@@ -82,7 +82,7 @@ func (i *importing) cannotContinue(format string, args ...any) error {
 
 // isComplete reports whether an earlier run has imported all records. The export may have grown since.
 func (i *importing) isComplete(ctx context.Context) (bool, error) {
-	if i.surveyed && !i.sameStart {
+	if i.previewed && !i.sameStart {
 		return false, i.cannotContinue("the input does not begin with the records that were imported")
 	}
 	if !i.begun.Done {

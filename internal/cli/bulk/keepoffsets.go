@@ -21,7 +21,7 @@ const keepOffsetsHelp = `With --keep-offsets, the records keep their offsets too
 is new or has never had records, and permission to alter it. Producers are refused meanwhile. After
 an interruption, the same command continues, and writes each record exactly once.`
 
-// importKept is the rest of run for --keep-offsets. The input has been surveyed.
+// importKept is the rest of run for --keep-offsets. The input has been previewed.
 func (i *importing) importKept(ctx context.Context, r io.Reader, where string, there bool) error {
 	s, d := i.summary, i.description
 	k := newKeeper(i, s.records, s.checksum, s.firsts, s.ends)

@@ -22,7 +22,7 @@ func (i *importing) checkExisting(ctx context.Context) error {
 		return nil
 	}
 
-	if target := delay.Target(i.configs); target != "" && target != delay.Target(actual) && i.surveyed {
+	if target := delay.Target(i.configs); target != "" && target != delay.Target(actual) && i.previewed {
 		return &failure.Error{
 			Code: failure.CodeRefused,
 			What: fmt.Sprintf("topic %s would not deliver the records to %s", i.topic, target),

@@ -230,7 +230,7 @@ func completeLoggers(a *app.App) app.Completion {
 			}
 			return words, cobra.ShellCompDirectiveNoFileComp
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), health.Patience)
+		ctx, cancel := context.WithTimeout(context.Background(), health.BrokerTimeout)
 		defer cancel()
 		cl, err := a.Client(ctx, c)
 		if err != nil {

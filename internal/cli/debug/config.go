@@ -45,7 +45,7 @@ func (d *doctor) checkConfig(c *cobra.Command, file string) error {
 		return nil
 	}
 	failures := make([]string, len(cfg.Voters))
-	ctx, cancel := context.WithTimeout(c.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.Context(), answerTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	for i, a := range cfg.Voters {

@@ -133,7 +133,7 @@ func (d *doctor) examine(c *cobra.Command, trip bool) error {
 
 	ctx, cancel := context.WithTimeout(c.Context(), d.a.Timeout())
 	defer cancel()
-	cl, err := d.a.Client(ctx, c, kgo.RetryTimeout(patience), kgo.RecordDeliveryTimeout(patience))
+	cl, err := d.a.Client(ctx, c, kgo.RetryTimeout(answerTimeout), kgo.RecordDeliveryTimeout(answerTimeout))
 	if err != nil {
 		f := failure.From(err)
 		if f.Code == failure.CodeUsage {

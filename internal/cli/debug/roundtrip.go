@@ -29,7 +29,7 @@ func roundTrip(ctx context.Context, a *app.App, c *cobra.Command) []check {
 	var id [4]byte
 	_, _ = rand.Read(id[:])
 	topic := "klamm-doctor-" + hex.EncodeToString(id[:])
-	cl, err := a.Client(ctx, c, kgo.RetryTimeout(patience), kgo.RecordDeliveryTimeout(2*patience), kgo.ProducerLinger(0), kgo.DefaultProduceTopic(topic),
+	cl, err := a.Client(ctx, c, kgo.RetryTimeout(answerTimeout), kgo.RecordDeliveryTimeout(2*answerTimeout), kgo.ProducerLinger(0), kgo.DefaultProduceTopic(topic),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(0)}}), kgo.FetchMaxWait(time.Second))
 	if err != nil {
 		return []check{{"round_trip", bad, failure.From(err).Error(), ""}}
@@ -45,7 +45,7 @@ func roundTrip(ctx context.Context, a *app.App, c *cobra.Command) []check {
 	}
 	checks := travel(ctx, cl)
 	// Delete the topic even after Ctrl-C or a timeout.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*answerTimeout)
 	defer cancel()
 	if _, err := cl.Admin.DeleteTopic(ctx, topic); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		checks = append(checks, check{"clean_up", bad, fmt.Sprintf("could not delete topic %s: %s", topic, failure.From(err).Error()), "klamm topic delete " + topic + " -y"})
@@ -55,7 +55,7 @@ func roundTrip(ctx context.Context, a *app.App, c *cobra.Command) []check {
 
 // travel measures the records.
 func travel(ctx context.Context, cl *client.Client) []check {
-	ctx, cancel := context.WithTimeout(ctx, 3*patience)
+	ctx, cancel := context.WithTimeout(ctx, 3*answerTimeout)
 	defer cancel()
 	var acked, read []time.Duration
 	var drift *time.Duration

@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// storePatience limits the check of a store from this machine.
-	storePatience = 10 * time.Second
-	storeWorks    = "writing, reading, listing and deleting work in "
+	// storeTimeout limits the check of a store from this machine.
+	storeTimeout = 10 * time.Second
+	storeWorks   = "writing, reading, listing and deleting work in "
 )
 
 // storeFindings collects what is wrong with a store, and the remedies for just that.
@@ -42,7 +42,7 @@ func checkConfiguredStore(ctx context.Context, o objectstore.Options, file strin
 		return check{"config_store", bad, err.Error(), "correct the rsm.config keys in " + file}
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, storePatience)
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 
 	var found storeFindings

@@ -23,8 +23,8 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 )
 
-// patience is how long the doctor waits for an answer.
-const patience = 5 * time.Second
+// answerTimeout is how long the doctor waits for an answer.
+const answerTimeout = 5 * time.Second
 
 // way is the connection from this machine to a cluster.
 type way struct {
@@ -36,7 +36,7 @@ type way struct {
 
 // ask asks the seeds for the metadata. It does not use the advertised addresses, which may not be reachable.
 func (w *way) ask(ctx context.Context) (check, bool) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{} // none; nil is all
@@ -83,7 +83,7 @@ var needed = [...]kmsg.Key{
 
 // versions compares the APIs of the broker with those of this client.
 func (w *way) versions(ctx context.Context) []check {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "klamm", app.Version
@@ -186,7 +186,7 @@ func (w *way) advertised(ctx context.Context) []check {
 		}
 		return checks
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	bads := client.Map(unreached, func(i int) check { return w.remedy(ctx, brokers[i], checks[i]) })
 	return bads
@@ -196,7 +196,7 @@ func (w *way) advertised(ctx context.Context) []check {
 func (w *way) dial(ctx context.Context, b kmsg.MetadataResponseBroker) check {
 	addr := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 	k := check{"advertised", ok, fmt.Sprintf("broker %d advertises %s, which is reachable from this machine", b.NodeID, addr), ""}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
 	if err != nil {

@@ -210,10 +210,10 @@ func down(a *app.App, dir *string) *cobra.Command {
 
 // stopped waits until a node has stopped. One that takes too long is killed.
 func (c *cluster) stopped(a *app.App, cmd *cobra.Command, n member) error {
-	const patience = 10 * time.Second
-	for end := a.Time().Add(patience); n.state() != stateDown; {
+	const stopTimeout = 10 * time.Second
+	for end := a.Time().Add(stopTimeout); n.state() != stateDown; {
 		if a.Time().After(end) {
-			a.Say("node %d did not stop within %s, so it is killed", n.ID, humanize.Duration(patience))
+			a.Say("node %d did not stop within %s, so it is killed", n.ID, humanize.Duration(stopTimeout))
 			if err := n.signal(syscall.SIGKILL); err != nil && !errors.Is(err, os.ErrProcessDone) {
 				return failure.Wrap(err, "could not kill node %d", n.ID)
 			}

@@ -49,7 +49,7 @@ func Server(a *app.App) *cobra.Command {
 			return err
 		}
 		if *cut != "" {
-			n := &cuttable{file: *cut, dial: host.Dial}
+			n := &splittable{file: *cut, dial: host.Dial}
 			host.Dial = n.Dial
 			ctx, cancel := context.WithCancel(c.Context())
 			var watching sync.WaitGroup

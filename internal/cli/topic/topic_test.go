@@ -95,7 +95,7 @@ func TestDataIsWholeInJSON(t *testing.T) {
 		len(p.Configs) != 1 || p.Groups == nil || p.LastRecord != nil {
 		t.Errorf("%+v", r)
 	}
-	var cuts []topics.Cut
+	var cuts []topics.PartitionTrim
 	if r := run("topic trim orders --before end --dry-run -o json"); r.Exit != 0 || json.Unmarshal([]byte(r.Out), &cuts) != nil || len(cuts) != 2 {
 		t.Errorf("%+v", r)
 	}

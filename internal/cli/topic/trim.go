@@ -43,11 +43,11 @@ func trim(a *app.App) *cobra.Command {
 			return err
 		}
 		return app.RunWith(a, c, topics.FindOne, args[0], func(ctx context.Context, cl *client.Client, t kadm.TopicDetail) error {
-			cuts, err := to.Plan(ctx, cl, t)
+			deletions, err := to.Plan(ctx, cl, t)
 			if err != nil {
 				return err
 			}
-			return cut(ctx, a, form, harm, cl, cuts, nil)
+			return cut(ctx, a, form, harm, cl, deletions, nil)
 		})
 	}
 	return c
@@ -68,18 +68,18 @@ func empty(a *app.App) *cobra.Command {
 			return app.Usage(c, "%s is a pattern; name each topic", args[i])
 		}
 		return app.RunWithFound(a, c, topics.Find, args, func(ctx context.Context, cl *client.Client, found []kadm.TopicDetail, fails []*failure.Error) error {
-			var cuts []topics.Cut
+			var deletions []topics.PartitionTrim
 			for _, t := range found {
 				more, err := topics.Trim{End: true}.Plan(ctx, cl, t)
 				if err != nil {
 					return err
 				}
-				cuts = append(cuts, more...)
+				deletions = append(deletions, more...)
 			}
-			if len(cuts) == 0 {
+			if len(deletions) == 0 {
 				return app.Partly(a, 0, fails)
 			}
-			return cut(ctx, a, form, harm, cl, cuts, fails)
+			return cut(ctx, a, form, harm, cl, deletions, fails)
 		})
 	}
 	return c
@@ -117,19 +117,19 @@ func parseTrim(c *cobra.Command, before string, only []string, now time.Time) (t
 }
 
 // cut shows what will be deleted, asks for confirmation, and deletes it. fails are earlier failures.
-func cut(ctx context.Context, a *app.App, form *app.Form, harm *app.Harm, cl *client.Client, cuts []topics.Cut,
+func cut(ctx context.Context, a *app.App, form *app.Form, harm *app.Harm, cl *client.Client, deletions []topics.PartitionTrim,
 	fails []*failure.Error) error {
-	list := app.List[topics.Cut]{
-		Items: cuts,
-		ID:    func(r topics.Cut) string { return fmt.Sprintf("%s-%d", r.Topic, r.Partition) },
-		Columns: []app.Column[topics.Cut]{
+	list := app.List[topics.PartitionTrim]{
+		Items: deletions,
+		ID:    func(r topics.PartitionTrim) string { return fmt.Sprintf("%s-%d", r.Topic, r.Partition) },
+		Columns: []app.Column[topics.PartitionTrim]{
 			{Name: "topic"}, {Name: "partition"}, {Name: "start_offset"}, {Name: "new_start_offset"},
 			{Name: "end_offset"}, {Name: "records"},
 		},
 	}
 	var names []string
 	total, gone := map[string]int64{}, map[string]int64{}
-	for _, r := range cuts {
+	for _, r := range deletions {
 		if !slices.Contains(names, r.Topic) {
 			names = append(names, r.Topic)
 		}
@@ -165,7 +165,7 @@ func cut(ctx context.Context, a *app.App, form *app.Form, harm *app.Harm, cl *cl
 	}
 	done, more := len(names)-len(fails), []*failure.Error(nil)
 	if !*harm.DryRun && len(able) > 0 {
-		done, more = deleteRecords(ctx, a, cl, cuts, able)
+		done, more = deleteRecords(ctx, a, cl, deletions, able)
 		fails = append(fails, more...)
 	}
 	if !form.Human() {
@@ -177,10 +177,10 @@ func cut(ctx context.Context, a *app.App, form *app.Form, harm *app.Harm, cl *cl
 }
 
 // deleteRecords moves the start of the logs of the topics in able.
-func deleteRecords(ctx context.Context, a *app.App, cl *client.Client, cuts []topics.Cut, able []string) (done int,
+func deleteRecords(ctx context.Context, a *app.App, cl *client.Client, deletions []topics.PartitionTrim, able []string) (done int,
 	fails []*failure.Error) {
-	cuts = slices.DeleteFunc(slices.Clone(cuts), func(c topics.Cut) bool { return !slices.Contains(able, c.Topic) })
-	made, fails := topics.DeleteRecords(ctx, cl, cuts)
+	deletions = slices.DeleteFunc(slices.Clone(deletions), func(c topics.PartitionTrim) bool { return !slices.Contains(able, c.Topic) })
+	made, fails := topics.DeleteRecords(ctx, cl, deletions)
 
 	gone := map[string]int64{}
 	for _, c := range made {

@@ -26,8 +26,8 @@ import (
 // Key is the broker configuration key with the address of the admin listener. Only Klamm has it.
 const Key = "admin.listener"
 
-// patience limits the check of a listener.
-const patience = 5 * time.Second
+// checkTimeout limits the check of a listener.
+const checkTimeout = 5 * time.Second
 
 // Listener is the admin listener of a broker, or why there is none.
 type Listener struct {
@@ -148,7 +148,7 @@ func (at Listener) Identify(ctx context.Context, cluster string) *failure.Error 
 	if !Loopback(at.Addr) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	var head bytes.Buffer
 	err := at.Get(ctx, "/clients", 1<<10, &head) // the beginning is enough

@@ -58,7 +58,7 @@ func (j Job) Await(ctx context.Context, cl *client.Client, progress Progress) ([
 
 	for {
 		status, err := Status(ctx, cl)
-		patience := cl.Timeout
+		quietLimit := cl.Timeout
 		var problem string
 
 		switch {
@@ -74,7 +74,7 @@ func (j Job) Await(ctx context.Context, cl *client.Client, progress Progress) ([
 			bytes = status.Restore.Bytes
 			problem = strings.Join(status.Restore.Problems, "\n")
 			if problem == "" {
-				patience *= quietTimeouts
+				quietLimit *= quietTimeouts
 				problem = DescribeRestore(status.Restore)
 			}
 			progress.show("%s", DescribeRestore(status.Restore))
@@ -84,7 +84,7 @@ func (j Job) Await(ctx context.Context, cl *client.Client, progress Progress) ([
 			problem = fmt.Sprintf("the cluster no longer restores point %s; another command may have chosen another one", j.Point)
 		}
 
-		if stalled.observe(bytes, time.Now()) > patience {
+		if stalled.observe(bytes, time.Now()) > quietLimit {
 			return nil, &failure.Error{
 				Code: failure.CodeTimeout,
 				What: fmt.Sprintf("the restore from point %s makes no progress; the brokers keep trying", j.Point),

@@ -80,7 +80,7 @@ func FindPending(ctx context.Context, cl *client.Client, name string, o PendingO
 		return nil, err
 	}
 
-	s := &survey{
+	s := &pendingSearch{
 		Pending: Pending{Topic: name, Target: topic.Target, Next: []Record{}},
 		options: o,
 		now:     cl.Now(),
@@ -109,8 +109,8 @@ func FindPending(ctx context.Context, cl *client.Client, name string, o PendingO
 	return &s.Pending, nil
 }
 
-// survey is one run of FindPending.
-type survey struct {
+// pendingSearch is one run of FindPending.
+type pendingSearch struct {
 	Pending
 	options     PendingOptions
 	now         time.Time
@@ -119,7 +119,7 @@ type survey struct {
 }
 
 // read reads each partition up to where it ended at first.
-func (s *survey) read(ctx context.Context, cl *client.Client) error {
+func (s *pendingSearch) read(ctx context.Context, cl *client.Client) error {
 	ctx, account := budget.Scope(ctx)
 	defer account.Close()
 	if pool := account.Pool(); pool != nil {
@@ -165,7 +165,7 @@ func (s *survey) read(ctx context.Context, cl *client.Client) error {
 	return nil
 }
 
-func (s *survey) add(r *kgo.Record) error {
+func (s *pendingSearch) add(r *kgo.Record) error {
 	position, err := PositionOf(r)
 	if err != nil {
 		return fmt.Errorf("offset %d of partition %d: %w", r.Offset, r.Partition, err)

@@ -44,8 +44,8 @@ type facts struct {
 
 func (p *facts) name() string { return fmt.Sprintf("%s/%d", p.Topic, p.Partition) }
 
-// patience limits requests that only add details.
-const patience = 5 * time.Second
+// detailsTimeout limits requests that only add details.
+const detailsTimeout = 5 * time.Second
 
 // look asks the brokers about partitions.
 func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*facts, error) {
@@ -67,7 +67,7 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 		Keys:  []string{"min.insync.replicas", "cleanup.policy", "remote.storage.enable"},
 	})
 	// A partition without a leader has no offsets. The others are shown all the same.
-	some, cancel := context.WithTimeout(ctx, patience)
+	some, cancel := context.WithTimeout(ctx, detailsTimeout)
 	defer cancel()
 	ends, _ := e.cl.Admin.ListEndOffsets(some, names...)
 	stable, _ := e.cl.Admin.ListCommittedOffsets(some, names...)
@@ -100,7 +100,7 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 		all[i] = p
 	}
 	if len(thin) > 0 || slices.ContainsFunc(list, func(d kadm.PartitionDetail) bool { return d.Leader < 0 }) {
-		ctx, cancel := context.WithTimeout(ctx, patience)
+		ctx, cancel := context.WithTimeout(ctx, detailsTimeout)
 		defer cancel()
 		voters, _ := health.AskQuorumOnce(ctx, e.cl) // only for the advice
 		for _, p := range all {

@@ -11,7 +11,7 @@ import (
 // stoppedJob explains the jobs with a name or a group that have stopped at a loss. That is why their groups stand still, so it
 // replaces the other causes of those.
 func (e *explainer) stoppedJob(ctx context.Context, name string) (found bool) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, detailsTimeout)
 	defer cancel()
 
 	all, _ := stops.List(ctx, e.cl) // without the right to read them, the jobs' own errors have the same text

@@ -14,7 +14,7 @@ func (e *explainer) addTiers(ctx context.Context, names []string, all []*facts) 
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, detailsTimeout)
 	defer cancel()
 
 	status, _ := tiers.Describe(ctx, e.cl, tiers.Options{Topics: names}) // only for the advice

@@ -113,9 +113,9 @@ const (
 // atOnce is the greatest number of groups in one request.
 const atOnce = 500
 
-// survey describes groups, with a few requests for all of them. It returns the groups that exist in the order of names,
+// describeAll describes groups, with a few requests for all of them. It returns the groups that exist in the order of names,
 // and a failure for each other one.
-func (c *cluster) survey(ctx context.Context, names []string, deep Depth) (pages []Description, fails []*failure.Error) {
+func (c *cluster) describeAll(ctx context.Context, names []string, deep Depth) (pages []Description, fails []*failure.Error) {
 	byName := map[string]*Description{}
 	for part := range slices.Chunk(names, atOnce) {
 		c.describe(ctx, part, byName, &fails)
@@ -492,7 +492,7 @@ func describable(kind string) bool {
 func DescribeAll(ctx context.Context, cl *client.Client, names []string, deep Depth) ([]Description, []*failure.Error, error) {
 	c := &cluster{cl: cl}
 	if len(names) > 0 {
-		pages, fails := c.survey(ctx, names, deep)
+		pages, fails := c.describeAll(ctx, names, deep)
 		return pages, fails, nil
 	}
 	rows, some, err := List(ctx, c.cl)
@@ -504,7 +504,7 @@ func DescribeAll(ctx context.Context, cl *client.Client, names []string, deep De
 			names = append(names, r.Group)
 		}
 	}
-	pages, fails := c.survey(ctx, names, deep)
+	pages, fails := c.describeAll(ctx, names, deep)
 	fails = slices.DeleteFunc(fails, func(f *failure.Error) bool { return f.Code == failure.CodeNotFound })
 	if some != nil {
 		fails = append(fails, Incomplete(some))
@@ -710,7 +710,7 @@ func (t *TopicLag) seconds() {
 
 // Describe returns the groups that exist in the order of names, and a failure for each other one.
 func Describe(ctx context.Context, cl *client.Client, names []string, deep Depth) ([]Description, []*failure.Error) {
-	return (&cluster{cl: cl}).survey(ctx, names, deep)
+	return (&cluster{cl: cl}).describeAll(ctx, names, deep)
 }
 
 // Matches reports whether word is in want, ignoring case, or want is empty.

@@ -196,7 +196,7 @@ func (m Move) Key() Partition { return Partition{m.Topic, m.Partition} }
 // find returns one group with its offsets. A group that does not exist is an empty description and not an error. near is then the
 // failure that suggests the most similar name.
 func (c *cluster) find(ctx context.Context, name string) (p Description, near *failure.Error, err error) {
-	pages, fails := c.survey(ctx, []string{name}, WithOffsets)
+	pages, fails := c.describeAll(ctx, []string{name}, WithOffsets)
 	switch {
 	case len(pages) > 0:
 		return pages[0], nil, nil

@@ -19,7 +19,7 @@ const Backups = "backups"
 // checkBackups returns nothing if the cluster cannot have points.
 // It also reports whether the whole cluster is being restored.
 func checkBackups(ctx context.Context, cl *client.Client) (results []Result, restoring bool) {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 
 	status, err := backups.Status(ctx, cl)

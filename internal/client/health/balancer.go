@@ -25,7 +25,7 @@ func (s *Cluster) askBalancer(ctx context.Context, cl *client.Client) {
 		return // another check reports that
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 	status, err := balancer.Describe(ctx, cl)
 	if err != nil || !status.Supported {

@@ -24,8 +24,8 @@ import (
 	"github.com/klamm/klamm/internal/protocol/slowdisk"
 )
 
-// Patience limits requests to every broker, so that one that does not answer does not delay the others.
-const Patience = 5 * time.Second
+// BrokerTimeout limits requests to every broker, so that one that does not answer does not delay the others.
+const BrokerTimeout = 5 * time.Second
 
 // Member is a broker of the cluster.
 type Member struct {
@@ -118,7 +118,7 @@ func (s *Cluster) addFenced(ctx context.Context, cl *client.Client) {
 // findController asks the quorum for its leader, because metadata can name any broker as controller. If the brokers do not
 // support the request, the controller stays as it is.
 func (s *Cluster) findController(ctx context.Context, cl *client.Client) {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 	switch q, err := AskQuorum(ctx, cl, s.Fenced()...); {
 	case err == nil:
@@ -170,7 +170,7 @@ func (s *Cluster) Fenced() (ids []int32) {
 
 // LogDirs asks the brokers for their log directories. It leaves out brokers that do not answer.
 func LogDirs(ctx context.Context, cl *client.Client) kadm.DescribedAllLogDirs {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 	return cl.LogDirs(ctx, nil)
 }
@@ -187,7 +187,7 @@ const klammKey = "log.flush.before.ack"
 
 // Versions asks every broker for its version.
 func Versions(ctx context.Context, cl *client.Client, ids []int32) map[int32]Version {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 	answers, err := cl.Admin.ApiVersions(ctx)
 	configs := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: humanize.IDTexts(ids), Keys: []string{klammKey}})
@@ -256,7 +256,7 @@ func ErrorText(err error) string {
 		return "connection refused"
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return "no answer in " + humanize.Duration(Patience)
+		return "no answer in " + humanize.Duration(BrokerTimeout)
 	}
 	if f := failure.From(err); f.Why != "" {
 		return f.Why

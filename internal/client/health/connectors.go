@@ -23,8 +23,8 @@ const (
 // jobState is the state of a connector or a task. The trace is not shown, because Java's workers leave secrets in it.
 type jobState struct{ State, Trace string }
 
-// connectorSurvey is what is known about the connectors of all workers.
-type connectorSurvey struct {
+// connectorFacts is what is known about the connectors of all workers.
+type connectorFacts struct {
 	url     string                // of the worker that the user has named, or ""
 	jobs    map[string][]jobState // the connector and its tasks, by its name
 	unrun   []string              // connectors that no worker runs
@@ -37,8 +37,8 @@ type connectorSurvey struct {
 
 // findConnectors takes the workers' reports, and asks the named worker. It turns only to the config topics that no
 // worker has.
-func (s *Cluster) findConnectors(ctx context.Context, cl *client.Client, found *serviceSurvey) *connectorSurvey {
-	c := &connectorSurvey{url: found.named.Connect, jobs: map[string][]jobState{}, dropped: map[string]int64{}}
+func (s *Cluster) findConnectors(ctx context.Context, cl *client.Client, found *serviceFacts) *connectorFacts {
+	c := &connectorFacts{url: found.named.Connect, jobs: map[string][]jobState{}, dropped: map[string]int64{}}
 	answered := false
 	if c.url != "" {
 		err := c.askWorker(ctx, cl)
@@ -92,7 +92,7 @@ func (s *Cluster) lacksInput(ctx context.Context, job reports.Job) bool {
 	return job.State == reports.Running && len(job.Reads) > 0 && !job.Partial && !slices.ContainsFunc(job.Reads, mayExist)
 }
 
-func (c *connectorSurvey) addReport(job reports.Job) {
+func (c *connectorFacts) addReport(job reports.Job) {
 	state := jobState{State: running}
 	switch job.State {
 	case reports.Failed:
@@ -135,7 +135,7 @@ func nameConnectors(names []string) string {
 }
 
 // askWorker adds the connectors that the named worker lists.
-func (c *connectorSurvey) askWorker(ctx context.Context, cl *client.Client) error {
+func (c *connectorFacts) askWorker(ctx context.Context, cl *client.Client) error {
 	var all map[string]struct {
 		Status struct {
 			Connector jobState
@@ -153,7 +153,7 @@ func (c *connectorSurvey) askWorker(ctx context.Context, cl *client.Client) erro
 	return nil
 }
 
-func (c *connectorSurvey) addAbandoned(g workerGroup) {
+func (c *connectorFacts) addAbandoned(g workerGroup) {
 	for _, slot := range g.Slots {
 		if name := slot.Job.Connector; slot.Owner == "" {
 			c.jobs[name] = append(c.jobs[name], jobState{State: abandoned})
@@ -162,7 +162,7 @@ func (c *connectorSurvey) addAbandoned(g workerGroup) {
 }
 
 // readUnrun adds the connectors of a config topic that are neither paused nor stopped.
-func (c *connectorSurvey) readUnrun(ctx context.Context, cl *client.Client, topic string) {
+func (c *connectorFacts) readUnrun(ctx context.Context, cl *client.Client, topic string) {
 	stored, err := reports.StoredConnectors(ctx, cl, topic)
 	if err != nil {
 		c.unknown = cmp.Or(c.unknown, unreadableTopic(topic, err))
@@ -179,7 +179,7 @@ func (c *connectorSurvey) readUnrun(ctx context.Context, cl *client.Client, topi
 
 // check looks for connectors that have failed, have no worker, wait for an outage to end, or drop records. It returns nothing if
 // there are no connectors.
-func (c *connectorSurvey) check() []Result {
+func (c *connectorFacts) check() []Result {
 	failed := c.with(func(s jobState) bool { return s.State == taskFailed })
 	retrying := c.with(func(s jobState) bool { return s.State == running && s.Trace != "" })
 	paused := c.with(func(s jobState) bool { return s.State == Paused || s.State == "STOPPED" })
@@ -241,14 +241,14 @@ func (c *connectorSurvey) check() []Result {
 }
 
 // with returns the sorted names of the connectors that have a job in some state.
-func (c *connectorSurvey) with(state func(jobState) bool) []string {
+func (c *connectorFacts) with(state func(jobState) bool) []string {
 	names := slices.Sorted(maps.Keys(c.jobs))
 	return slices.DeleteFunc(names, func(name string) bool { return !slices.ContainsFunc(c.jobs[name], state) })
 }
 
 // describe returns the command that shows a connector's status.
-func (c *connectorSurvey) describe(name string) string {
+func (c *connectorFacts) describe(name string) string {
 	return fmt.Sprintf("klamm connect status %s --url %s", humanize.Quote(name), c.quotedURL())
 }
 
-func (c *connectorSurvey) quotedURL() string { return humanize.Quote(cmp.Or(c.url, "URL")) }
+func (c *connectorFacts) quotedURL() string { return humanize.Quote(cmp.Or(c.url, "URL")) }

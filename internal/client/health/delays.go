@@ -21,7 +21,7 @@ const DelayTopics = "delay_topics"
 
 // checkDelayTopics returns nothing if there are no writable delay topics.
 func (s *Cluster) checkDelayTopics(ctx context.Context, cl *client.Client, read func() reported) []Result {
-	listing, cancel := context.WithTimeout(ctx, Patience)
+	listing, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 
 	topics, err := delays.Among(listing, cl, s.Topics)
@@ -37,7 +37,7 @@ func (s *Cluster) checkDelayTopics(ctx context.Context, cl *client.Client, read 
 	jobs := read().jobs(reports.Delay)
 	worst := Result{DelayTopics, statusOK, humanize.Count(len(topics), "topic") + " with a scheduler", ""}
 
-	ctx, cancel = context.WithTimeout(ctx, Patience)
+	ctx, cancel = context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 
 	for _, topic := range topics {

@@ -21,7 +21,7 @@ func (s *Cluster) countHiddenTopics(ctx context.Context, cl *client.Client) int 
 		return 0
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 
 	hidden := topicsWithLogs(ctx, cl)

@@ -31,7 +31,7 @@ const maxListBytes = 16 << 20
 
 // askService parses the answer to a GET, or to a POST if there is a body.
 func askService(ctx context.Context, web *http.Client, url, body string, answer any) error {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 
 	method, content := http.MethodGet, io.Reader(nil)

@@ -29,10 +29,10 @@ func TestAFailedConnectorOrQueryIsAProblemThatNoRestartWaitsFor(t *testing.T) {
 
 	ctx, cl := t.Context(), &client.Client{}
 	checkConnectors := func(url string) Report {
-		return new(Cluster).findConnectors(ctx, cl, &serviceSurvey{named: NamedServices{Connect: url}}).check()
+		return new(Cluster).findConnectors(ctx, cl, &serviceFacts{named: NamedServices{Connect: url}}).check()
 	}
 	checkQueries := func(url string) Report {
-		return new(Cluster).findQueries(ctx, cl, &serviceSurvey{named: NamedServices{SQL: url}}).check()
+		return new(Cluster).findQueries(ctx, cl, &serviceFacts{named: NamedServices{SQL: url}}).check()
 	}
 	for want, got := range map[string]Report{
 		"bad: 1 of 2 connectors has failed: a":                                                            checkConnectors(server.URL),

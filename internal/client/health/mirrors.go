@@ -29,7 +29,7 @@ func (s *Cluster) checkMirrors(ctx context.Context, cl *client.Client, copies ma
 		return []Result{{Mirrors, statusOK, detail, ""}}
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 
 	store := mirrors.Open(cl)
@@ -92,7 +92,7 @@ func verdictOf(d *mirrors.Description) string {
 
 // isMirror reports whether one of some topics is a mirror. The service whose topics they are then runs in the source.
 func isMirror(ctx context.Context, cl *client.Client, topics ...string) bool {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 
 	return mirrored.IsError(mirrored.Check(ctx, cl, client.WithReadableConfig(ctx, topics...)...))

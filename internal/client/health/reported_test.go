@@ -26,7 +26,7 @@ func TestAReportIsJudgedByWhoElseSpeaksForItsJobs(t *testing.T) {
 	group := workerGroup{Slots: []workerSlot{{workerJob{"c", 0}, "a"}, {workerJob{"c", 1}, "b"}}}
 	group.Topics.Config = "configs"
 
-	for want, found := range map[string]serviceSurvey{
+	for want, found := range map[string]serviceFacts{
 		"ok connect | bad 1 of 1 connector has failed": {
 			reported: reported{current: []reports.Report{working, worker("b", connector(reports.Failed))}},
 		},
@@ -67,7 +67,7 @@ func TestALostConfigTopicGetsTheRemedyThatBringsItBack(t *testing.T) {
 	group.Topics.Config = "configs"
 
 	lost := &statelog.TopicError{Topic: "configs", Reason: "was deleted"}
-	found := serviceSurvey{groups: serviceGroups{workers: []workerGroup{group}}}
+	found := serviceFacts{groups: serviceGroups{workers: []workerGroup{group}}}
 	found.current = []reports.Report{{
 		Service:    "connect",
 		StateTopic: "configs",
@@ -97,7 +97,7 @@ func TestNoConnectorInTroubleIsLeftOut(t *testing.T) {
 		"no topic exists for connector s to read":                              {unfed},
 		"none of 1 has failed":                                                 {paused},
 	} {
-		var found serviceSurvey
+		var found serviceFacts
 		found.current = []reports.Report{{Service: "connect", Jobs: jobs}}
 
 		r := new(Cluster).findConnectors(t.Context(), &client.Client{}, &found).check()[0].onOneLine()
@@ -108,7 +108,7 @@ func TestNoConnectorInTroubleIsLeftOut(t *testing.T) {
 }
 
 func TestQueriesBesideABrokerAreUnknownWithoutAReport(t *testing.T) {
-	found := serviceSurvey{beside: []serviceHealth{{Name: "sql", Topic: "commands", place: "on node 1"}}}
+	found := serviceFacts{beside: []serviceHealth{{Name: "sql", Topic: "commands", place: "on node 1"}}}
 	if got := new(Cluster).findQueries(t.Context(), &client.Client{}, &found).check(); len(got) > 0 {
 		t.Errorf("without queries, got %v", got)
 	}

@@ -48,7 +48,7 @@ type workerJob struct {
 }
 
 func findServiceGroups(ctx context.Context, cl *client.Client) (found serviceGroups) {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 
 	rows, some, err := groups.List(ctx, cl)
@@ -120,7 +120,7 @@ func (f serviceGroups) lagOf(ctx context.Context, cl *client.Client, jobs []repo
 		return 0
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 
 	described, _ := groups.Describe(ctx, cl, names, groups.WithOffsets) // the check of stuck groups says which lag is unknown

@@ -73,8 +73,8 @@ func (h serviceHealth) remedy() string {
 	return "look for the event service_unhealthy in the service's log"
 }
 
-// serviceSurvey is what the brokers, the reports and the groups say about the services.
-type serviceSurvey struct {
+// serviceFacts is what the brokers, the reports and the groups say about the services.
+type serviceFacts struct {
 	named NamedServices
 	// beside is what the brokers say about the services in their processes. It includes those that never report, and those
 	// that cannot because they have no access to the cluster.
@@ -92,7 +92,7 @@ type serviceSurvey struct {
 // It connects only to the brokers and to the named services. What else it knows comes from topics and groups, because the address
 // that some report or member gives out must not get the user's login.
 func (s *Cluster) checkServices(ctx context.Context, cl *client.Client, named NamedServices, read func() reported) []Result {
-	found := &serviceSurvey{named: named}
+	found := &serviceFacts{named: named}
 	var requests sync.WaitGroup
 	requests.Go(func() { found.beside, found.missed = s.servicesBesideBrokers(ctx, cl) })
 	requests.Go(func() { found.reported = read() })
@@ -110,7 +110,7 @@ func (s *Cluster) checkServices(ctx context.Context, cl *client.Client, named Na
 }
 
 // check returns nothing if it is certain that there are no services. asked are the named ones.
-func (f *serviceSurvey) check(asked []serviceHealth) []Result {
+func (f *serviceFacts) check(asked []serviceHealth) []Result {
 	all := slices.Concat(f.beside, asked)
 	for _, report := range slices.Concat(f.current, f.doubtful) {
 		if h := healthOf(report); !f.isBeside(report) || h.Unknown && !report.Silent && !report.Starting {
@@ -147,7 +147,7 @@ func (f *serviceSurvey) check(asked []serviceHealth) []Result {
 }
 
 // isBeside reports whether a broker has answered for the instance of a report.
-func (f *serviceSurvey) isBeside(report reports.Report) bool {
+func (f *serviceFacts) isBeside(report reports.Report) bool {
 	return slices.ContainsFunc(f.beside, func(h serviceHealth) bool {
 		return h.Name == report.Service && h.place == "on "+report.Instance
 	})
@@ -155,7 +155,7 @@ func (f *serviceSurvey) isBeside(report reports.Report) bool {
 
 // speaksFor reports whether the reports account for the jobs of a named service. It then does not matter if the service refuses
 // the user, for example because her password is not sent without TLS.
-func (f *serviceSurvey) speaksFor(service, address string) bool {
+func (f *serviceFacts) speaksFor(service, address string) bool {
 	if slices.ContainsFunc(f.beside, func(h serviceHealth) bool { return h.URL == strings.TrimRight(address, "/") }) {
 		return true // if it has jobs and no report, their check says that
 	}
@@ -166,7 +166,7 @@ func (f *serviceSurvey) speaksFor(service, address string) bool {
 }
 
 // unhealthy returns an instance with some state topic that says it cannot do its work.
-func (f *serviceSurvey) unhealthy(topic string) (serviceHealth, bool) {
+func (f *serviceFacts) unhealthy(topic string) (serviceHealth, bool) {
 	for _, h := range slices.Concat(f.beside, client.Map(f.current, healthOf)) {
 		if topic != "" && h.Topic == topic && h.Problem != "" && !h.Unknown {
 			return h, true
@@ -176,7 +176,7 @@ func (f *serviceSurvey) unhealthy(topic string) (serviceHealth, bool) {
 }
 
 // isKept reports whether a service that has answered or reported has its connectors or queries in a topic.
-func (f *serviceSurvey) isKept(topic string) bool {
+func (f *serviceFacts) isKept(topic string) bool {
 	return f.covers(topic) || slices.ContainsFunc(f.beside, func(h serviceHealth) bool { return h.Topic == topic })
 }
 
@@ -230,7 +230,7 @@ func (s *Cluster) servicesBesideBrokers(ctx context.Context, cl *client.Client) 
 
 // askServices reads /healthz of the named services, except those that are known. It sends no login.
 func askServices(ctx context.Context, cl *client.Client, named NamedServices, known []serviceHealth) []serviceHealth {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 
 	var wanted []serviceHealth

@@ -25,7 +25,7 @@ func (s *Cluster) askSlowDisks(ctx context.Context, cl *client.Client, brokers [
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 
 	disks, err := logdirs.Field[slowdisk.Disk](ctx, cl, brokers[0], tagged.SlowDisks)

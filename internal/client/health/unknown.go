@@ -30,11 +30,11 @@ func Incomplete(check, detail, try string) Result {
 // unanswered are the brokers that a check could not ask, each with the reason.
 type unanswered map[int32]error
 
-// askEach asks some brokers at the same time, for at most Patience. The answers are in the order of the brokers.
+// askEach asks some brokers at the same time, for at most BrokerTimeout. The answers are in the order of the brokers.
 func askEach[T any](
 	ctx context.Context, brokers []int32, ask func(context.Context, int32) (T, error),
 ) ([]T, unanswered) {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 
 	answers := make([]T, len(brokers))

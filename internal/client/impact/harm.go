@@ -34,7 +34,7 @@ func findHarm(ctx context.Context, cl *client.Client, changes []Change, all []Im
 		return
 	}
 
-	s := newSurvey(ctx, cl, suspects)
+	s := newRecordFinder(ctx, cl, suspects)
 	for i, c := range changes {
 		if c.Deletes || all[i].Loss == "" && !compacted[c.Topic] || !s.hasRecordsBefore(c.Topic, topics.AtEnd) {
 			continue
@@ -68,8 +68,8 @@ func growingCompacted(ctx context.Context, cl *client.Client, changes []Change) 
 	return compacted
 }
 
-// survey asks about the records of some topics, once for each question. What the brokers do not say counts as the worst.
-type survey struct {
+// recordFinder asks about the records of some topics, once for each question. What the brokers do not say counts as the worst.
+type recordFinder struct {
 	ctx    context.Context
 	cl     *client.Client
 	now    time.Time
@@ -79,13 +79,13 @@ type survey struct {
 	sizes   map[kadm.Partition]int64                       // nil until they are needed
 }
 
-func newSurvey(ctx context.Context, cl *client.Client, names []string) *survey {
+func newRecordFinder(ctx context.Context, cl *client.Client, names []string) *recordFinder {
 	details, _ := cl.Admin.ListTopicsWithInternal(ctx, names...) // a topic without partitions counts as full
-	return &survey{ctx: ctx, cl: cl, now: cl.Now(), topics: details, offsets: map[int64]map[kadm.Partition]kadm.ListedOffset{}}
+	return &recordFinder{ctx: ctx, cl: cl, now: cl.Now(), topics: details, offsets: map[int64]map[kadm.Partition]kadm.ListedOffset{}}
 }
 
 // losesRecords reports whether a change with a Loss affects the records that its topic has.
-func (s *survey) losesRecords(c Change) bool {
+func (s *recordFinder) losesRecords(c Change) bool {
 	// Only the two limits of retention can be compared with the records.
 	if Loss(c.Before, c.After.keeping(c.Before, keyRetention).keeping(c.Before, keyBytes)) != "" {
 		return true
@@ -106,7 +106,7 @@ func (s *survey) losesRecords(c Change) bool {
 }
 
 // hasRecordsBefore takes a timestamp, or topics.AtEnd.
-func (s *survey) hasRecordsBefore(topic string, timestamp int64) bool {
+func (s *recordFinder) hasRecordsBefore(topic string, timestamp int64) bool {
 	partitions := s.topics[topic].Partitions
 	for _, p := range partitions {
 		start, hasStart := s.offsetsAt(topics.AtStart)[topics.Key(p)]
@@ -119,7 +119,7 @@ func (s *survey) hasRecordsBefore(topic string, timestamp int64) bool {
 	return len(partitions) == 0
 }
 
-func (s *survey) offsetsAt(timestamp int64) map[kadm.Partition]kadm.ListedOffset {
+func (s *recordFinder) offsetsAt(timestamp int64) map[kadm.Partition]kadm.ListedOffset {
 	if s.offsets[timestamp] == nil {
 		s.offsets[timestamp], _ = topics.ListOffsets(s.ctx, s.cl, s.topics.Sorted(), timestamp) // without the failed partitions
 	}
@@ -128,7 +128,7 @@ func (s *survey) offsetsAt(timestamp int64) map[kadm.Partition]kadm.ListedOffset
 }
 
 // exceeds reports whether a partition of a topic has more than some bytes.
-func (s *survey) exceeds(topic string, limit int64) bool {
+func (s *recordFinder) exceeds(topic string, limit int64) bool {
 	if s.sizes == nil {
 		s.sizes = map[kadm.Partition]int64{}
 		for _, dirs := range s.cl.LogDirs(s.ctx, s.topics.TopicsSet()) {

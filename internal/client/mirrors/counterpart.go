@@ -109,7 +109,7 @@ func (c Counterpart) narrow(s *Status) *Status {
 
 // Takeovers returns the counterpart's topics that have failed over, or are failing over, without the home. s is the source's,
 // and l the home's.
-func (s *Store) Takeovers(ctx context.Context, l Ledger) (taken map[string]*Topic, err error) {
+func (s *Store) Takeovers(ctx context.Context, l Handle) (taken map[string]*Topic, err error) {
 	err = s.view(ctx, func() error {
 		taken = s.takeovers(l)
 		return nil
@@ -118,12 +118,12 @@ func (s *Store) Takeovers(ctx context.Context, l Ledger) (taken map[string]*Topi
 }
 
 // HasTakeovers is Takeovers for what the store has read so far, which is at most a second old.
-func (s *Store) HasTakeovers(l Ledger) (found bool) {
+func (s *Store) HasTakeovers(l Handle) (found bool) {
 	s.log.View(func() { found = len(s.takeovers(l)) > 0 })
 	return found
 }
 
-func (s *Store) takeovers(l Ledger) map[string]*Topic {
+func (s *Store) takeovers(l Handle) map[string]*Topic {
 	m := s.state.Mirror(l.Name)
 	if m == nil || m.Mirror.ID != l.ID {
 		return nil
@@ -170,7 +170,7 @@ func (t *Topic) knows(taken *Topic) bool {
 
 // PutCounterpart gives the source the counterpart that want derives from the home's records, or deletes it if that is empty.
 // s is the source's, and l the home's. It returns that counterpart, or ErrGone.
-func (s *Store) PutCounterpart(ctx context.Context, l Ledger, want func(*Stored) Counterpart) (c Counterpart, err error) {
+func (s *Store) PutCounterpart(ctx context.Context, l Handle, want func(*Stored) Counterpart) (c Counterpart, err error) {
 	derive := func(m *Stored) { c = want(m) }
 	l.View(derive)
 	if c.name == "" {

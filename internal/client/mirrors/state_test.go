@@ -159,8 +159,8 @@ func TestAMirrorWithARecordOfALaterReleaseIsLeftAlone(t *testing.T) {
 		load(t, s.Apply)
 
 		err := s.Apply([]byte(r[0]), []byte(r[1]))
-		ledger := Ledger{State: s, Name: "move", ID: "A"}
-		if d := Describe(s.Mirror("move"), reported); err == nil || ledger.find() != nil ||
+		handle := Handle{State: s, Name: "move", ID: "A"}
+		if d := Describe(s.Mirror("move"), reported); err == nil || handle.find() != nil ||
 			!strings.Contains(d.Problems()[0].What, r[0]) {
 			t.Errorf("%s: %v, %+v", r[0], err, d)
 		}

@@ -47,10 +47,10 @@ type Store struct {
 // Open returns the store of a cluster. It creates nothing, and the caller must close it.
 func Open(cl *client.Client) *Store { return open(cl, withoutGroups) }
 
-// OpenLedger returns the ledger of a mirror's counterpart in the cluster of cl, and its store, which the caller must close.
-func OpenLedger(cl *client.Client, home Ledger) (*Store, Ledger) {
+// OpenHandle returns the stored state of a mirror's counterpart in the cluster of cl, and its store, which the caller must close.
+func OpenHandle(cl *client.Client, home Handle) (*Store, Handle) {
 	s := open(cl, func(*State) {})
-	return s, Ledger{Log: s.log, State: s.state, Name: home.Name, ID: home.ID}
+	return s, Handle{Log: s.log, State: s.state, Name: home.Name, ID: home.ID}
 }
 
 func withoutGroups(s *State) { s.withoutGroups = true }

@@ -56,7 +56,7 @@ func Describe(ctx context.Context, cl *client.Client, s *health.Cluster, ids []i
 	rows := s.Nodes(dirs)
 	active := slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return !slices.Contains(s.Answering(), id) })
 	told := health.Versions(ctx, cl, active)
-	ctx, cancel := context.WithTimeout(ctx, health.Patience)
+	ctx, cancel := context.WithTimeout(ctx, health.BrokerTimeout)
 	defer cancel()
 	configs := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: humanize.IDTexts(active)})
 	for _, id := range ids {

@@ -156,7 +156,7 @@ func Follow(ctx context.Context, cl *client.Client, moves []placement.Move, repo
 
 // findObstacles sets Obstacle in the moves that cannot go on. It leaves them alone if the brokers do not answer.
 func findObstacles(ctx context.Context, cl *client.Client, moving []Moving) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 	topics := map[string]bool{}
 	for _, mv := range moving {

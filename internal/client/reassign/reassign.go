@@ -23,8 +23,8 @@ import (
 	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
-// patience limits requests to every broker, so that one that does not answer does not delay the others.
-const patience = 5 * time.Second
+// brokerTimeout limits requests to every broker, so that one that does not answer does not delay the others.
+const brokerTimeout = 5 * time.Second
 
 // target returns the replicas that a partition will have after its move.
 func target(r kadm.ListPartitionReassignmentsResponse) []int32 {
@@ -36,7 +36,7 @@ const CordonKey = "cordoned.log.dirs"
 
 // Cordoned returns the brokers that take no new replicas in any directory.
 func Cordoned(ctx context.Context, cl *client.Client, ids []int32) map[int32]bool {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 	got := map[int32]bool{}
 	res := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: humanize.IDTexts(ids), Keys: []string{CordonKey, "log.dirs"}})

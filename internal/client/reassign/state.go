@@ -235,7 +235,7 @@ func dirOf(d kadm.DescribedLogDir, held, total int64) placement.Dir {
 
 // logDirs asks the brokers for their log directories. Those that do not answer are missing.
 func logDirs(ctx context.Context, cl *client.Client) kadm.DescribedAllLogDirs {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 	all := cl.LogDirs(ctx, nil)
 	return all

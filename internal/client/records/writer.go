@@ -74,10 +74,10 @@ func (r *refusals) inBrokersWords(standard string) string {
 }
 
 const (
-	// patience is how long a Writer waits for brokers that accept no records before it reports the reason.
-	patience = 2 * time.Second
-	// lastPatience is how long it waits after an interrupt before it gives up.
-	lastPatience = time.Second
+	// reportDelay is how long a Writer waits for brokers that accept no records before it reports the reason.
+	reportDelay = 2 * time.Second
+	// interruptTimeout is how long it waits after an interrupt before it gives up.
+	interruptTimeout = time.Second
 )
 
 // Writer produces records, counts the acknowledged ones, and gives up when the brokers accept nothing for the client's Timeout. With
@@ -131,7 +131,7 @@ func (w *Writer) refusals() *refusals {
 // watchStall reports why brokers accept nothing, and gives up after the client's Timeout, or soon after an interrupt.
 func (w *Writer) watchStall() {
 	refused := w.refusals()
-	t := time.NewTicker(min(w.cl.Timeout/4+1, lastPatience/4))
+	t := time.NewTicker(min(w.cl.Timeout/4+1, interruptTimeout/4))
 	defer t.Stop()
 	reported := false
 	for {
@@ -146,7 +146,7 @@ func (w *Writer) watchStall() {
 		}
 		stalled := time.Since(w.last)
 		w.mu.Unlock()
-		if why := refused.why("the broker does not accept records: "); stalled > patience && why != "" && !reported && w.note != nil {
+		if why := refused.why("the broker does not accept records: "); stalled > reportDelay && why != "" && !reported && w.note != nil {
 			reported = true
 			w.note("%s; still trying", why)
 		}
@@ -154,7 +154,7 @@ func (w *Writer) watchStall() {
 		case stalled > w.cl.Timeout:
 			w.giveUp(fmt.Errorf("%w: the broker accepted nothing for %s%s", context.DeadlineExceeded, humanize.Duration(w.cl.Timeout), refused.why("; its last answer was ")))
 			return
-		case w.asked.Err() != nil && stalled > lastPatience:
+		case w.asked.Err() != nil && stalled > interruptTimeout:
 			w.giveUp(fmt.Errorf("%w while the broker accepted nothing%s", context.Canceled, refused.why("; its last answer was ")))
 			return
 		}

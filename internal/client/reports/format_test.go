@@ -49,7 +49,7 @@ func TestABadRecordMakesOnlyItsJobUnknown(t *testing.T) {
 		`{"version":2,"state":{"a":"b"}}`:    "has version 2",
 		jobV1 + strings.Repeat(" ", 256<<10): "is larger than 256 KiB",
 	} {
-		reports := surveyOf(t, "sql/r/query/BAD", value, "sql/r/query/GOOD", jobV1, "sql/r", heartbeatV1, "a/b/c", "later")
+		reports := readingOf(t, "sql/r/query/BAD", value, "sql/r/query/GOOD", jobV1, "sql/r", heartbeatV1, "a/b/c", "later")
 		if len(reports) != 1 || reports[0].Unknown != "" || len(reports[0].Jobs) != 2 {
 			t.Fatalf("%s: %+v", want, reports)
 		}
@@ -67,7 +67,7 @@ func TestAReportIsUnknownWithoutItsHeartbeatOrAJob(t *testing.T) {
 		"its report has no heartbeat":     {"sql/r/query/Q", jobV1},
 		"its report has version 9":        {"sql/r", `{"version":9}`},
 	} {
-		if got := surveyOf(t, records...); len(got) != 1 || !strings.HasPrefix(got[0].Unknown, want) {
+		if got := readingOf(t, records...); len(got) != 1 || !strings.HasPrefix(got[0].Unknown, want) {
 			t.Errorf("%s: %+v", want, got)
 		}
 	}
@@ -77,14 +77,14 @@ func TestNamesAreReadExactlyAndShownSafely(t *testing.T) {
 	const name = "c\u202ex\n"
 	written := Job{State: Running, Uses: Uses{Groups: []string{"connect-" + name}}}
 
-	job := surveyOf(t, "connect/r/connector/"+name, string(encodeJob(written)), "connect/r", heartbeatV1)[0].Jobs[0]
+	job := readingOf(t, "connect/r/connector/"+name, string(encodeJob(written)), "connect/r", heartbeatV1)[0].Jobs[0]
 	if job.Name != name || !job.OwnsGroup("connect-"+name) || job.Title() != "connector c\ufffdx " {
 		t.Errorf("%q has the groups %q and the title %q", job.Name, job.Groups, job.Title())
 	}
 }
 
 func TestTheReportsOfAnotherClusterAreIgnored(t *testing.T) {
-	if got := surveyOf(t, "sql/r", strings.Replace(heartbeatV1, `"c"`, `"source"`, 1)); got != nil {
+	if got := readingOf(t, "sql/r", strings.Replace(heartbeatV1, `"c"`, `"source"`, 1)); got != nil {
 		t.Errorf("%+v", got)
 	}
 }
@@ -102,9 +102,9 @@ func TestAJobWithTooManyTopicsIsCutUntilItCanBeRead(t *testing.T) {
 }
 
 func TestATopicWithTooManyKeysIsRefused(t *testing.T) {
-	s := newSurvey("c")
+	s := newReading("c")
 	value := make([]byte, maxValueBytes)
-	for i := range maxSurveyBytes / maxValueBytes {
+	for i := range maxReadingBytes / maxValueBytes {
 		if s.add(&kgo.Record{Key: fmt.Append(nil, "sql/", i), Value: value}) != nil {
 			return
 		}
@@ -118,7 +118,7 @@ func FuzzRecord(f *testing.F) {
 	f.Add("sql\x1b/r/query/\u202e", []byte(`{"version":1,"state":"failed","cause":"\u001b[2J\n","reads_pattern":"("}`))
 
 	f.Fuzz(func(t *testing.T, k string, value []byte) {
-		reports := surveyOf(t, k, string(value), "other/r/query/Q", jobV1, "other/r", heartbeatV1)
+		reports := readingOf(t, k, string(value), "other/r/query/Q", jobV1, "other/r", heartbeatV1)
 		if strings.HasPrefix(k, "other/") {
 			return
 		}
@@ -148,10 +148,10 @@ func FuzzRecord(f *testing.F) {
 	})
 }
 
-// surveyOf returns the reports in some recent records of cluster c, which are keys and values in turn.
-func surveyOf(t *testing.T, records ...string) []Report {
+// readingOf returns the reports in some recent records of cluster c, which are keys and values in turn.
+func readingOf(t *testing.T, records ...string) []Report {
 	now := time.Unix(1, 0)
-	s := newSurvey("c")
+	s := newReading("c")
 	for i := 0; i < len(records); i += 2 {
 		if err := s.add(&kgo.Record{Key: []byte(records[i]), Value: []byte(records[i+1]), Timestamp: now}); err != nil {
 			t.Fatal(err)

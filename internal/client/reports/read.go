@@ -38,22 +38,22 @@ func Read(ctx context.Context, cl *client.Client) ([]Report, error) {
 
 	// Heartbeats are judged as of this moment, so that one that was recent does not age during the wait for another.
 	now := cl.Now()
-	r.survey.watching = true
+	r.reading.watching = true
 
 	// The caller needs time for what it does with the reports.
 	wait := watchTime
 	if end, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(end)/2)
 	}
-	r.survey.hurried = wait < watchTime
+	r.reading.hurried = wait < watchTime
 
-	for deadline := time.Now().Add(wait); r.survey.inDoubt(now) && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(wait); r.reading.inDoubt(now) && time.Now().Before(deadline); {
 		if _, err := r.fetch(ctx, min(time.Until(deadline)+time.Millisecond, time.Second)); err != nil {
 			return nil, err
 		}
 	}
 
-	return r.survey.reports(now), nil
+	return r.reading.reports(now), nil
 }
 
 // Latest is like Read, but does not wait for heartbeats. So an instance looks silent if the reader's clock is far off.
@@ -63,7 +63,7 @@ func Latest(ctx context.Context, cl *client.Client) ([]Report, error) {
 		return nil, err
 	}
 
-	return r.survey.reports(cl.Now()), nil
+	return r.reading.reports(cl.Now()), nil
 }
 
 // Jobs returns JobsOf the Latest reports. It lacks the jobs of services that are stopped, are older than 0.7, or may not write
@@ -130,11 +130,11 @@ func (j Job) merge(other Job) Job {
 	return j
 }
 
-// reader applies the topic to a survey. Services write only to its first partition.
+// reader applies the topic to a reading. Services write only to its first partition.
 type reader struct {
 	cl      *client.Client
 	topic   *fetch.Reader
-	survey  *survey
+	reading *reading
 	located bool // topic knows the leader
 }
 
@@ -147,7 +147,7 @@ func catchUp(ctx context.Context, cl *client.Client) (*reader, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 
-	r := &reader{cl: cl, topic: fetch.NewReader(readTimeout), survey: newSurvey("")}
+	r := &reader{cl: cl, topic: fetch.NewReader(readTimeout), reading: newReading("")}
 	for {
 		switch done, err := r.fetch(ctx, 0); {
 		case errors.Is(err, kerr.UnknownTopicOrPartition):
@@ -190,7 +190,7 @@ func (r *reader) fetchOnce(ctx context.Context, wait time.Duration) (done bool, 
 			return false, err
 		}
 
-		r.survey.cluster = cluster
+		r.reading.cluster = cluster
 		r.located = true
 	}
 
@@ -205,7 +205,7 @@ func (r *reader) fetchOnce(ctx context.Context, wait time.Duration) (done bool, 
 	}
 
 	for _, record := range batch.Records {
-		if err := r.survey.add(record); err != nil {
+		if err := r.reading.add(record); err != nil {
 			return false, err
 		}
 	}

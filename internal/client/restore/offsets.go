@@ -123,7 +123,7 @@ func (r *restoration) restoreGroup(ctx context.Context, g *group, exists bool) (
 		}
 	}
 
-	r.journal.add(plan.steps...)
+	r.doneSteps.add(plan.steps...)
 
 	kind := "group"
 	if g.share {
@@ -155,7 +155,7 @@ func (r *restoration) planOffsets(positions []tiering.Position, current kadm.Off
 				plan.kept++
 				continue
 			}
-			if r.journal.done[step] {
+			if r.doneSteps.done[step] {
 				plan.skipped++
 				continue
 			}

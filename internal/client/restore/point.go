@@ -100,8 +100,8 @@ func (p *pointRestore) run(ctx context.Context, job backups.Job) error {
 
 	job.Merge = p.plan.Merge
 	if job.Merge {
-		p.journal.add(mergedPrefix + job.Point.String())
-		p.saveJournal(ctx)
+		p.doneSteps.add(mergedPrefix + job.Point.String())
+		p.saveDoneSteps(ctx)
 	}
 
 	damage, err := job.Await(ctx, p.cl, p.Progress)

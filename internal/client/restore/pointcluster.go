@@ -41,7 +41,7 @@ func (r *restoration) choosePoint(ctx context.Context) (p *pointRestore, why str
 		choice.Point = status.Restore.Point
 	case len(merged) > 0 && !explicit:
 		choice.Point = slices.Max(merged)
-	case r.journal.done[stepBegun] && !explicit:
+	case r.doneSteps.done[stepBegun] && !explicit:
 		return nil, "an earlier run has begun without a restore point", nil
 	}
 
@@ -147,7 +147,7 @@ func (p *pointRestore) restoreCluster(ctx context.Context) (*Result, error) {
 		return nil, err
 	}
 
-	if p.ended && p.TakeOver && !p.Again && p.journal.done[pointStep(p.plan.Source)] {
+	if p.ended && p.TakeOver && !p.Again && p.doneSteps.done[pointStep(p.plan.Source)] {
 		p.note("this cluster was restored before, so only the owner of the objects changes")
 		p.describePoint()
 		p.takeOverFrom(ctx, tiered)
@@ -169,13 +169,13 @@ func (p *pointRestore) restoreCluster(ctx context.Context) (*Result, error) {
 	p.nameMissingUsers(ctx)
 	if p.plan.Merge { // last, as they may take rights away from this client
 		p.restoreACLs(ctx)
-		p.saveJournal(ctx)
+		p.saveDoneSteps(ctx)
 	}
 	p.noteSkippedSettings()
 	return &p.Result, ctx.Err()
 }
 
-// seriesStep says that a point belongs to the generation that the journal is about.
+// seriesStep says that a point belongs to the generation that the list of done steps is about.
 func seriesStep(s points.Source) string { return stepOf("points", s.Folder) }
 
 // pointStep says that the settings and quotas of a point are restored.
@@ -209,9 +209,9 @@ func (p *pointRestore) prepare(ctx context.Context) bool {
 		}
 	}
 
-	p.journal.add(seriesStep(p.plan.Source))
+	p.doneSteps.add(seriesStep(p.plan.Source))
 	p.restoreSettings(ctx, isForBrokers)
-	p.saveJournal(ctx)
+	p.saveDoneSteps(ctx)
 	if !p.plan.Begun && !p.keepsRetention() {
 		return false
 	}
@@ -219,9 +219,9 @@ func (p *pointRestore) prepare(ctx context.Context) bool {
 	p.restoreSettings(ctx, func(s tiering.Settings) bool { return !isForBrokers(s) })
 	p.restoreQuotas(ctx)
 	if p.Failures == nil && ctx.Err() == nil {
-		p.journal.add(pointStep(p.plan.Source))
+		p.doneSteps.add(pointStep(p.plan.Source))
 	}
-	p.saveJournal(ctx)
+	p.saveDoneSteps(ctx)
 	return ctx.Err() == nil
 }
 

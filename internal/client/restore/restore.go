@@ -90,9 +90,9 @@ type Result struct {
 type restoration struct {
 	Options
 	Result
-	cl       *client.Client
-	contents *tiering.Contents
-	journal  journal
+	cl        *client.Client
+	contents  *tiering.Contents
+	doneSteps doneSteps
 	// topic is the old name of the only topic to restore, or empty for a whole cluster.
 	topic string
 	// queue says that it must be a queue.
@@ -152,20 +152,20 @@ func Cluster(ctx context.Context, cl *client.Client, o Options) (*Result, error)
 // restoreAll does the steps that the cluster has not done yet.
 func (r *restoration) restoreAll(ctx context.Context, topics []tiering.StoredTopic) {
 	r.noteSnapshot()
-	r.journal.add(stepBegun)
+	r.doneSteps.add(stepBegun)
 
 	// The brokers' defaults come first, as they decide how long the topics keep their records.
 	r.restoreSettings(ctx, isForBrokers)
-	r.saveJournal(ctx)
+	r.saveDoneSteps(ctx)
 	if r.keepsRetention() {
 		r.restoreTopics(ctx, topics)
-		r.saveJournal(ctx)
+		r.saveDoneSteps(ctx)
 	}
 
 	r.restoreSettings(ctx, func(s tiering.Settings) bool { return !isForBrokers(s) })
 	r.restoreOffsets(ctx)
 	r.restoreQuotas(ctx)
-	r.saveJournal(ctx)
+	r.saveDoneSteps(ctx)
 
 	// ACLs come last, as they may take rights away from this client.
 	r.takeOver(ctx)
@@ -173,9 +173,9 @@ func (r *restoration) restoreAll(ctx context.Context, topics []tiering.StoredTop
 	r.restoreACLs(ctx)
 
 	if r.Failures == nil && ctx.Err() == nil {
-		r.journal.add(stepComplete)
+		r.doneSteps.add(stepComplete)
 	}
-	r.saveJournal(ctx)
+	r.saveDoneSteps(ctx)
 	r.noteSkipped()
 }
 
@@ -236,7 +236,7 @@ func Topic(ctx context.Context, cl *client.Client, from, as string, o Options) (
 	}
 	r.contents.Settings = nil
 	r.restoreTopics(ctx, []tiering.StoredTopic{topic})
-	r.saveJournal(ctx)
+	r.saveDoneSteps(ctx)
 	r.takeOver(ctx)
 	return &r.Result, ctx.Err()
 }
@@ -271,7 +271,7 @@ func begin(ctx context.Context, cl *client.Client, o Options, topic string) (*re
 		topic:    topic,
 	}
 	if !o.Again && topic == "" { // a topic that the user names is always restored
-		r.journal = newJournal(r.contents.Restored)
+		r.doneSteps = newDoneSteps(r.contents.Restored)
 	}
 	r.failForDamage(catalog)
 

@@ -65,9 +65,9 @@ func (r *restoration) restoreACLs(ctx context.Context) {
 	// The journal records each request before it is sent.
 	for part := range slices.Chunk(r.lackingACLs(have), reconcile.AtOnce) {
 		for _, c := range part {
-			r.journal.add(aclStep("acl sent", c.ACL))
+			r.doneSteps.add(aclStep("acl sent", c.ACL))
 		}
-		r.saveJournal(ctx)
+		r.saveDoneSteps(ctx)
 
 		results := reconcile.Apply(ctx, r.cl, part, reconcile.Options{DryRun: r.DryRun})
 		if err := cmp.Or(client.Map(results, func(r reconcile.Result) error { return r.Err })...); err != nil {
@@ -76,7 +76,7 @@ func (r *restoration) restoreACLs(ctx context.Context) {
 		}
 		for _, c := range part {
 			r.add("acl", c.Name, Restored)
-			r.journal.add(aclStep("acl", c.ACL))
+			r.doneSteps.add(aclStep("acl", c.ACL))
 		}
 	}
 }
@@ -85,7 +85,7 @@ func (r *restoration) restoreACLs(ctx context.Context) {
 func (r *restoration) lackingACLs(have *reconcile.State) []reconcile.Change {
 	// A request may take away the right to record that it has succeeded. It has if one of its entries exists.
 	unconfirmed := func(e acl.Entry) bool {
-		return r.journal.done[aclStep("acl sent", e)] && !r.journal.done[aclStep("acl", e)]
+		return r.doneSteps.done[aclStep("acl sent", e)] && !r.doneSteps.done[aclStep("acl", e)]
 	}
 	arrived := slices.ContainsFunc(have.ACLs, unconfirmed)
 
@@ -100,13 +100,13 @@ func (r *restoration) lackingACLs(have *reconcile.State) []reconcile.Change {
 		switch change, isMissing := missing[e]; {
 		case !isMissing:
 			r.add("acl", acls.Sentence(e), Exists)
-		case r.journal.done[aclStep("acl", e)] || arrived && unconfirmed(e):
+		case r.doneSteps.done[aclStep("acl", e)] || arrived && unconfirmed(e):
 			r.add("acl", acls.Sentence(e), Skipped, changedSince)
 		default:
 			lacking = append(lacking, change)
 			continue
 		}
-		r.journal.add(aclStep("acl", e))
+		r.doneSteps.add(aclStep("acl", e))
 	}
 
 	slices.SortStableFunc(lacking, reconcile.DenialsFirst)

@@ -92,7 +92,7 @@ func (r *restoration) planKeys(
 	}
 
 	for _, c := range difference {
-		isDone := func(key string) bool { return r.journal.done[step(key, all[key])] }
+		isDone := func(key string) bool { return r.doneSteps.done[step(key, all[key])] }
 		keys.change = c
 		keys.change.Set = c.Set.Without(isDone)
 		keys.skipped = c.Set.Without(func(key string) bool { return !isDone(key) })
@@ -107,7 +107,7 @@ func (r *restoration) restoreKeys(ctx context.Context, kind, name string, keys p
 		return
 	}
 
-	r.journal.add(keys.steps...)
+	r.doneSteps.add(keys.steps...)
 	if len(restored) > 0 {
 		r.add(kind, name, Restored, restored.String())
 	}

@@ -98,8 +98,8 @@ func (r *restoration) watch(ctx context.Context, q tiering.WatchQuery) (time.Dur
 
 // wasRestored reports whether an earlier run has restored the whole cluster.
 func (r *restoration) wasRestored(ctx context.Context, topics []tiering.StoredTopic) (bool, error) {
-	if r.Again || r.journal.done[stepBegun] {
-		return r.journal.done[stepComplete], nil
+	if r.Again || r.doneSteps.done[stepBegun] {
+		return r.doneSteps.done[stepComplete], nil
 	}
 
 	return r.hasRestoredTopics(ctx, topics)

@@ -44,7 +44,7 @@ func (r *restoration) restoreTopics(ctx context.Context, all []tiering.StoredTop
 	// Only a run for the whole cluster vouches for topics that it has found; see wasRestored.
 	for _, t := range r.targets {
 		if !t.damaged && (t.created || r.topic == "") {
-			r.journal.add(topicStep(t.source))
+			r.doneSteps.add(topicStep(t.source))
 		}
 	}
 }
@@ -59,7 +59,7 @@ func (r *restoration) restoreTopic(ctx context.Context, t tiering.StoredTopic) {
 	switch {
 	case f != nil:
 		r.fail(f)
-	case gone && r.journal.done[topicStep(t)]:
+	case gone && r.doneSteps.done[topicStep(t)]:
 		r.add("topic", t.Name, Skipped, changedSince)
 	case exists:
 		r.recognize(t, source)

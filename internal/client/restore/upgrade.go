@@ -9,7 +9,7 @@ import (
 // hasRestoredTopics is wasRestored for a restore by release 0.5, which kept no record, so that only its topics tell.
 func (r *restoration) hasRestoredTopics(ctx context.Context, topics []tiering.StoredTopic) (bool, error) {
 	for _, t := range topics {
-		if !r.existing.Has(t.Name) || r.journal.done[topicStep(t)] {
+		if !r.existing.Has(t.Name) || r.doneSteps.done[topicStep(t)] {
 			continue
 		}
 		source, f := r.sourceOf(ctx, t.Name)

@@ -60,7 +60,7 @@ func Unlisted(id string) (Stop, bool) {
 
 // List returns the stops that nobody has accepted, the oldest first. The result is never nil.
 func List(ctx context.Context, cl *client.Client) ([]Stop, error) {
-	stored, err := loss.NewLedger().Stops(ctx, cl.Client)
+	stored, err := loss.NewStopLog().Stops(ctx, cl.Client)
 	if err != nil {
 		return nil, failure.Wrap(err, "could not list the stopped jobs")
 	}

@@ -63,7 +63,7 @@ func Read(content string, o ReadOptions) (iter.Seq[Record], error) {
 	}
 	r := &reader{ReadOptions: o, content: content, key: -1}
 
-	for _, step := range []func() error{r.findHeader, r.nameColumns, r.survey, r.chooseTypes, r.checkCells} {
+	for _, step := range []func() error{r.findHeader, r.nameColumns, r.scanRows, r.chooseTypes, r.checkCells} {
 		if err := step(); err != nil {
 			return nil, err
 		}
@@ -134,8 +134,8 @@ func (r *reader) repeatsHeader(row text.Row) bool {
 	return r.header.Line > 0 && len(row.Cells) > 1 && slices.Equal(row.Cells, r.header.Cells)
 }
 
-// survey checks the rows, and shows each column its cells.
-func (r *reader) survey() error {
+// scanRows checks the rows, and shows each column its cells.
+func (r *reader) scanRows() error {
 	var repeated, short int
 	for row, err := range text.Rows(r.content) {
 		switch {
@@ -222,7 +222,7 @@ func (r *reader) checkCells() error {
 
 // rows yields the rows below the header.
 func (r *reader) rows(yield func(text.Row) bool) {
-	for row := range text.Rows(r.content) { // survey has seen no error
+	for row := range text.Rows(r.content) { // scanRows has seen no error
 		if row.Line > r.header.Line && !r.repeatsHeader(row) && !yield(row) {
 			return
 		}

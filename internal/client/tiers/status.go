@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	// patience keeps a broker that does not answer from delaying the others.
-	patience = 5 * time.Second
-	// checkPatience is longer than a broker waits for its store in a check.
-	checkPatience = 15 * time.Second
+	// brokerTimeout keeps a broker that does not answer from delaying the others.
+	brokerTimeout = 5 * time.Second
+	// checkTimeout is longer than a broker waits for its store in a check.
+	checkTimeout = 15 * time.Second
 	// maxNamed is how many topics a query names, so that it fits into tagged.MaxPortableBytes. For more, it asks for all.
 	maxNamed = 250
 )
@@ -198,9 +198,9 @@ func askReport(ctx context.Context, broker kmsg.Requestor, q tiering.ReportQuery
 		return nil, err
 	}
 
-	timeout := patience
+	timeout := brokerTimeout
 	if q.Check {
-		timeout = checkPatience
+		timeout = checkTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -21,7 +21,7 @@ const earliestLocal = -4
 // ExplainRead returns why a record that only the store has does not arrive. cause is the broker's error, or nil if it
 // has sent neither records nor an error.
 func ExplainRead(ctx context.Context, cl *client.Client, p kadm.Partition, offset int64, cause error) *failure.Error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 
 	var usage Usage
@@ -46,7 +46,7 @@ func ExplainSearch(ctx context.Context, cl *client.Client, err error, topics ...
 	if !timedOut && !errors.Is(err, kerr.KafkaStorageError) && !errors.Is(err, kerr.CorruptMessage) {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), brokerTimeout)
 	defer cancel()
 
 	var usage Usage

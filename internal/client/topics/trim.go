@@ -43,8 +43,8 @@ func ParseTrim(before string, now time.Time) (Trim, error) {
 	return Trim{Offset: -1, Time: &t}, err
 }
 
-// Cut is what is deleted from a partition.
-type Cut struct {
+// PartitionTrim is what is deleted from a partition.
+type PartitionTrim struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Start     int64  `json:"start_offset"`
@@ -54,7 +54,7 @@ type Cut struct {
 }
 
 // Plan returns the new start of each partition's log, which is never before the current start or after the end.
-func (to Trim) Plan(ctx context.Context, cl *client.Client, t kadm.TopicDetail) ([]Cut, error) {
+func (to Trim) Plan(ctx context.Context, cl *client.Client, t kadm.TopicDetail) ([]PartitionTrim, error) {
 	one := []kadm.TopicDetail{t}
 	for p := range to.Only {
 		if _, ok := t.Partitions[p]; !ok {
@@ -81,7 +81,7 @@ func (to Trim) Plan(ctx context.Context, cl *client.Client, t kadm.TopicDetail) 
 				humanize.Time(to.Time.UnixMilli()))
 		}
 	}
-	var cuts []Cut
+	var deletions []PartitionTrim
 	for _, d := range t.Partitions.Sorted() {
 		own, wanted := to.Only[d.Partition]
 		if to.Only != nil && !wanted {
@@ -110,9 +110,9 @@ func (to Trim) Plan(ctx context.Context, cl *client.Client, t kadm.TopicDetail) 
 			at = to.Offset
 		}
 		at = max(start.Offset, min(at, end.Offset))
-		cuts = append(cuts, Cut{t.Topic, d.Partition, start.Offset, at, end.Offset, at - start.Offset})
+		deletions = append(deletions, PartitionTrim{t.Topic, d.Partition, start.Offset, at, end.Offset, at - start.Offset})
 	}
-	return cuts, nil
+	return deletions, nil
 }
 
 // checkNumbers refuses a time that was written as an offset, which would delete everything.
@@ -146,10 +146,10 @@ func Undeletable(name string, of *settings.Resource) *failure.Error {
 	}
 }
 
-// DeleteRecords carries out cuts. It returns those that were made, and a failure for each other one that has records.
-func DeleteRecords(ctx context.Context, cl *client.Client, cuts []Cut) (made []Cut, fails []*failure.Error) {
+// DeleteRecords carries out deletions. It returns those that were made, and a failure for each other one that has records.
+func DeleteRecords(ctx context.Context, cl *client.Client, deletions []PartitionTrim) (made []PartitionTrim, fails []*failure.Error) {
 	var ask kadm.Offsets
-	for _, c := range cuts {
+	for _, c := range deletions {
 		if c.Records > 0 {
 			ask.Add(kadm.Offset{Topic: c.Topic, Partition: c.Partition, At: c.NewStart, LeaderEpoch: -1})
 		}
@@ -159,7 +159,7 @@ func DeleteRecords(ctx context.Context, cl *client.Client, cuts []Cut) (made []C
 	}
 
 	results, err := cl.Admin.DeleteRecords(ctx, ask)
-	for _, c := range cuts {
+	for _, c := range deletions {
 		got, answered := results.Lookup(c.Topic, c.Partition)
 		if !answered {
 			got.Err = cmp.Or(err, context.DeadlineExceeded)

@@ -58,10 +58,10 @@ type Options struct {
 // requests beside it.
 type Engine struct {
 	Quorum
-	opt     Options
-	journal *journal
-	image   atomic.Pointer[metadata.Image] // the latest that this node has applied
-	wake    chan struct{}
+	opt      Options
+	reporter *reporter
+	image    atomic.Pointer[metadata.Image] // the latest that this node has applied
+	wake     chan struct{}
 
 	mu      sync.Mutex // guards the fields below; held while the machine plans
 	machine *Machine   // nil unless this node leads
@@ -71,11 +71,11 @@ type Engine struct {
 
 // New returns an Engine. Set its Quorum before it runs or is asked.
 func New(o Options) (*Engine, error) {
-	e := &Engine{opt: o, journal: newJournal(o.Logger), wake: make(chan struct{}, 1)}
+	e := &Engine{opt: o, reporter: newReporter(o.Logger), wake: make(chan struct{}, 1)}
 	if o.Registerer == nil {
 		return e, nil
 	}
-	return e, o.Registerer.Register(e.journal)
+	return e, o.Registerer.Register(e.reporter)
 }
 
 // Observe implements feed.Observer. It has a round planned when moves end, or brokers or settings change.
@@ -211,7 +211,7 @@ func (e *Engine) Run(ctx context.Context) error {
 		e.mu.Unlock()
 
 		status, interval, took := e.round(ctx)
-		e.journal.publish(status, took)
+		e.reporter.publish(status, took)
 		for _, done := range waiting {
 			done <- status
 		}
@@ -227,19 +227,19 @@ func (e *Engine) Run(ctx context.Context) error {
 // round plans and carries out one round. It returns the status, or nil if this node does not lead; when the next round is due,
 // or 0 for never; and how long the planning took.
 func (e *Engine) round(ctx context.Context) (status *balancing.Status, interval, took time.Duration) {
-	survey := new(controller.Survey)
-	if !e.Leading() || e.Decide(ctx, survey.Take) != nil {
-		survey = new(controller.Survey) // the loop may still write to the other one
+	situation := new(controller.Situation)
+	if !e.Leading() || e.Decide(ctx, situation.Take) != nil {
+		situation = new(controller.Situation) // the loop may still write to the other one
 	}
 
 	e.mu.Lock()
-	m := e.current(survey.Image)
+	m := e.current(situation.Image)
 	if m == nil {
 		e.mu.Unlock()
 		return nil, 0, 0
 	}
 	began := time.Now()
-	r := m.Plan(e.opt.Clock.At(began), survey)
+	r := m.Plan(e.opt.Clock.At(began), situation)
 	took = time.Since(began)
 	e.mu.Unlock()
 
@@ -258,6 +258,6 @@ func (e *Engine) round(ctx context.Context) (status *balancing.Status, interval,
 	e.mu.Unlock()
 
 	status.Controller, _, _ = e.Leader()
-	e.journal.noteRound(r)
+	e.reporter.noteRound(r)
 	return status, interval, took
 }

@@ -100,13 +100,13 @@ type Round struct {
 	Orders []controller.Order
 	placement.Round
 
-	now    time.Time
-	survey *controller.Survey
-	view   *view
+	now       time.Time
+	situation *controller.Situation
+	view      *view
 }
 
 // Plan plans the next round. Hand its orders to the controller, and then the round to Finish.
-func (m *Machine) Plan(now time.Time, s *controller.Survey) *Round {
+func (m *Machine) Plan(now time.Time, s *controller.Situation) *Round {
 	m.Configure(s.Configs())
 	if m.warmAt.IsZero() {
 		m.warmAt = now
@@ -118,7 +118,7 @@ func (m *Machine) Plan(now time.Time, s *controller.Survey) *Round {
 		m.warmAt = latest
 	}
 
-	r := &Round{now: now, survey: s, view: m.look(now, s)}
+	r := &Round{now: now, situation: s, view: m.look(now, s)}
 	if !m.settings.enabled {
 		return r
 	}
@@ -141,7 +141,7 @@ func (m *Machine) Plan(now time.Time, s *controller.Survey) *Round {
 	return r
 }
 
-func (m *Machine) policy(now time.Time, s *controller.Survey) placement.Policy {
+func (m *Machine) policy(now time.Time, s *controller.Situation) placement.Policy {
 	policy := m.settings.policy
 	policy.EmptyBrokersOnly = policy.EmptyBrokersOnly || now.Before(m.warmAt)
 	policy.Lasting = m.settings.lasting()
@@ -158,7 +158,7 @@ func (r *Round) hold(reason string) {
 
 func (r *Round) writeOrders() {
 	order := func(topic string, partition int32, replicas []int32) {
-		t := r.survey.Image.Topic(topic)
+		t := r.situation.Image.Topic(topic)
 		epoch := t.Partitions[partition].PartitionEpoch
 		r.Orders = append(r.Orders, controller.Order{Topic: t.ID, Partition: partition, PartitionEpoch: epoch,
 			Replicas: replicas})
@@ -186,7 +186,7 @@ func (m *Machine) Finish(r *Round) *balancing.Status {
 
 	for _, move := range r.DirMoves {
 		told := wire.ReportLoadResponseMove{
-			TopicId: r.survey.Image.Topic(move.Topic).ID, PartitionIndex: move.ID, Path: r.Path(move),
+			TopicId: r.situation.Image.Topic(move.Topic).ID, PartitionIndex: move.ID, Path: r.Path(move),
 		}
 		if m.expectMove(move.Broker, told) {
 			m.untold[move.Broker] = append(m.untold[move.Broker], told)

@@ -182,7 +182,7 @@ func TestTwoNewNodesAreFilledWithoutAnHoursRest(t *testing.T) {
 func TestAPauseStopsOrdersThatWerePlannedBeforeIt(t *testing.T) {
 	w := balanced(t, 8)
 	w.drain(1, true)
-	r := w.machine.Plan(w.env.Now, w.survey())
+	r := w.machine.Plan(w.env.Now, w.situation())
 	planned := len(r.Orders)
 	w.set(balancing.KeyEnable, false)
 	before := w.img
@@ -199,7 +199,7 @@ func TestAPauseStopsOrdersThatWerePlannedBeforeIt(t *testing.T) {
 func TestAnOutdatedOrderDoesNotUndoAClientsMove(t *testing.T) {
 	w := balanced(t, 9)
 	w.drain(1, true)
-	r := w.machine.Plan(w.env.Now, w.survey())
+	r := w.machine.Plan(w.env.Now, w.situation())
 	first := r.Moves[0]
 	chosen := slices.Clone(first.From)
 	slices.Reverse(chosen)
@@ -327,7 +327,7 @@ func TestAFullDirectoryIsRelievedIntoAnotherOneOfItsBroker(t *testing.T) {
 	w.machine.Report(w.env.Now, w.img, q)
 
 	// The move counts from when it is planned, although the broker hears of it only after it has reported again.
-	round := func() *balancing.Status { return w.machine.Finish(w.machine.Plan(w.env.Now, w.survey())) }
+	round := func() *balancing.Status { return w.machine.Finish(w.machine.Plan(w.env.Now, w.situation())) }
 	round()
 	round()
 	told := w.machine.Report(w.env.Now, w.img, q).Moves

@@ -130,9 +130,9 @@ func BenchmarkRound(b *testing.B) {
 			w.env.Now = w.env.Now.Add(w.interval)
 			w.report()
 
-			survey := w.survey()
+			situation := w.situation()
 			for b.Loop() {
-				w.machine.Finish(w.machine.Plan(w.env.Now, survey))
+				w.machine.Finish(w.machine.Plan(w.env.Now, situation))
 			}
 			if took := b.Elapsed() / time.Duration(b.N); took > time.Second/2 {
 				b.Errorf("a round takes %v", took)

@@ -13,7 +13,7 @@ const shortageNames = 3
 
 // shortage returns the partitions that have fewer replicas than they should, or nil. A replica counts once it is copied. A
 // partition that is on every node lacks nothing, because no more can be asked of a small cluster.
-func (v *view) shortage(survey *controller.Survey) *balancing.Shortage {
+func (v *view) shortage(situation *controller.Situation) *balancing.Shortage {
 	var s balancing.Shortage
 	for i := range v.parts {
 		part := &v.parts[i]
@@ -31,7 +31,7 @@ func (v *view) shortage(survey *controller.Survey) *balancing.Shortage {
 		}
 
 		takes := func(b placement.Broker) bool {
-			return !b.Fenced && !survey.Closed(b.ID) && !(part.Tiered && b.NoStore) && !slices.Contains(part.Replicas, b.ID)
+			return !b.Fenced && !situation.Closed(b.ID) && !(part.Tiered && b.NoStore) && !slices.Contains(part.Replicas, b.ID)
 		}
 		s.Placeable = s.Placeable || len(part.Replicas) > has || slices.ContainsFunc(v.brokers, takes)
 	}

@@ -19,7 +19,7 @@ func newStatus(state balancing.State, reason string) *balancing.Status {
 func (m *Machine) status(r *Round, refusals []balancing.Unmet) *balancing.Status {
 	s := newStatus(balancing.Ready, "")
 	s.PlannedAt, s.Nodes = r.now, m.nodes(r.view)
-	s.Shortage = r.view.shortage(r.survey)
+	s.Shortage = r.view.shortage(r.situation)
 	for _, running := range m.moves.running {
 		s.Moves = append(s.Moves, running.Move)
 	}
@@ -59,7 +59,7 @@ func protects(goal placement.Goal) bool {
 // leadersStay says that the balancer's choice of preferred leaders has no effect, if that is so.
 func leadersStay(r *Round) []balancing.Unmet {
 	elsewhere := func(p placement.Partition) bool { return p.Leader >= 0 && p.Leader != p.Replicas[0] }
-	if r.survey.AutoRebalance || !slices.ContainsFunc(r.view.parts, elsewhere) {
+	if r.situation.AutoRebalance || !slices.ContainsFunc(r.view.parts, elsewhere) {
 		return nil
 	}
 

@@ -33,7 +33,7 @@ func (v *view) reset(partitions int) {
 }
 
 // look joins the metadata and the reports. The result is valid until the next call.
-func (m *Machine) look(now time.Time, s *controller.Survey) *view {
+func (m *Machine) look(now time.Time, s *controller.Situation) *view {
 	img := s.Image
 	m.loads.forget(img)
 
@@ -93,12 +93,12 @@ func (m *Machine) presenceOf(broker int32, up bool, now time.Time) presence {
 
 // failed reports whether a broker that is up has lost its replica of a partition. One that has just started gets some time to
 // say that it has made a new one, as it does on a replaced disk.
-func (m *Machine) failed(now time.Time, s *controller.Survey, p *metadata.Partition, broker int32, seen presence) bool {
+func (m *Machine) failed(now time.Time, s *controller.Situation, p *metadata.Partition, broker int32, seen presence) bool {
 	return seen.up && now.Sub(seen.since) >= m.settings.staleAfter() && s.Missing(s.Image.Broker(broker), p.Placement)
 }
 
 // describeBroker converts a broker. total is the size of one copy of all partitions.
-func (m *Machine) describeBroker(now time.Time, s *controller.Survey, b *metadata.Broker, seen presence,
+func (m *Machine) describeBroker(now time.Time, s *controller.Situation, b *metadata.Broker, seen presence,
 	total int64) placement.Broker {
 	out := placement.Broker{ID: b.ID, Cordoned: s.Cordoned(b), Draining: s.Draining(b.ID), Fenced: !seen.up, Stale: true}
 	out.NoStore = !b.HasStore()

@@ -155,7 +155,7 @@ func (w *world) set(key string, value any) {
 	if message := w.alter("", key, fmt.Sprint(value)); message != "" {
 		w.t.Fatal(message)
 	}
-	w.machine.Configure(w.survey().Configs())
+	w.machine.Configure(w.situation().Configs())
 }
 
 func (w *world) drain(id int32, on bool) {
@@ -165,8 +165,8 @@ func (w *world) drain(id int32, on bool) {
 	}
 }
 
-func (w *world) survey() *controller.Survey {
-	s := new(controller.Survey)
+func (w *world) situation() *controller.Situation {
+	s := new(controller.Situation)
 	w.decide(s.Take)
 	return s
 }
@@ -175,7 +175,7 @@ func (w *world) survey() *controller.Survey {
 func (w *world) newController() {
 	w.env.Sessions = new(controller.Sessions)
 	w.env.Sessions.Reset(w.img, w.env.Now)
-	keys, layers := w.survey().Configs()
+	keys, layers := w.situation().Configs()
 	w.machine = NewMachine(w.env.Now, keys, layers, w.rand)
 }
 
@@ -278,7 +278,7 @@ func (w *world) step() *Round {
 	w.report()
 
 	before := w.img
-	r := w.machine.Plan(w.env.Now, w.survey())
+	r := w.machine.Plan(w.env.Now, w.situation())
 	w.decide(controller.Balance(r.Orders))
 	w.status = w.machine.Finish(r)
 

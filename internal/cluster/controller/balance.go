@@ -13,8 +13,8 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
-// Survey is what the controller knows at one moment, for the balancer to plan with on another goroutine.
-type Survey struct {
+// Situation is what the controller knows at one moment, for the balancer to plan with on another goroutine.
+type Situation struct {
 	Image *metadata.Image
 	// AutoRebalance says that leaderships follow the preferred replicas.
 	AutoRebalance bool
@@ -24,9 +24,9 @@ type Survey struct {
 	aside slowdisk.List
 }
 
-// Take is a Decision that fills in the survey, and changes nothing.
-func (s *Survey) Take(img *metadata.Image, env *Env) ([]metadata.Record, wire.Message, error) {
-	*s = Survey{
+// Take is a Decision that fills in the situation, and changes nothing.
+func (s *Situation) Take(img *metadata.Image, env *Env) ([]metadata.Record, wire.Message, error) {
+	*s = Situation{
 		Image:         img,
 		AutoRebalance: env.Defaults.AutoRebalance,
 		env:           Env{Keys: env.Keys, Static: env.Static},
@@ -40,35 +40,35 @@ func (s *Survey) Take(img *metadata.Image, env *Env) ([]metadata.Record, wire.Me
 }
 
 // Configs returns the keys, and the layers that the cluster's values come from.
-func (s *Survey) Configs() (*config.Set, config.Layers) {
+func (s *Situation) Configs() (*config.Set, config.Layers) {
 	return s.env.Keys, s.env.layers(s.Image, nil)
 }
 
 // MinISR returns a topic's min.insync.replicas.
-func (s *Survey) MinISR(topic string) int { return s.env.minISR(s.Image, topic) }
+func (s *Situation) MinISR(topic string) int { return s.env.minISR(s.Image, topic) }
 
 // Cordoned reports whether all log directories of a broker are cordoned.
-func (s *Survey) Cordoned(b *metadata.Broker) bool { return cordoned(s.Image, b) }
+func (s *Situation) Cordoned(b *metadata.Broker) bool { return cordoned(s.Image, b) }
 
 // Draining reports whether a broker has to give up its replicas.
-func (s *Survey) Draining(id int32) bool { return draining(s.Image, id) }
+func (s *Situation) Draining(id int32) bool { return draining(s.Image, id) }
 
 // Closed reports whether the operator keeps replicas off a broker. Unlike Cordoned, it does not wait for the broker's heartbeat
 // to confirm that a cordon is lifted.
-func (s *Survey) Closed(id int32) bool {
+func (s *Situation) Closed(id int32) bool {
 	return draining(s.Image, id) || s.Image.Config(metadata.BrokerResource, strconv.Itoa(int(id)))[cordonedLogDirs] != ""
 }
 
 // Missing reports whether a broker's replica of a partition is in a log directory that is offline or gone.
-func (s *Survey) Missing(b *metadata.Broker, p *metadata.Placement) bool { return missing(b, p) }
+func (s *Situation) Missing(b *metadata.Broker, p *metadata.Placement) bool { return missing(b, p) }
 
 // Unwritable reports whether a broker cannot write to one of its log directories at present.
-func (s *Survey) Unwritable(broker int32, dir wire.UUID) bool {
+func (s *Situation) Unwritable(broker int32, dir wire.UUID) bool {
 	return slices.Contains(s.disks[broker].unwritable, dir)
 }
 
 // SlowDisk reports whether any log directory of the cluster is slow.
-func (s *Survey) SlowDisk() bool {
+func (s *Situation) SlowDisk() bool {
 	for _, d := range s.disks {
 		if len(d.slow) > 0 {
 			return true
@@ -78,7 +78,7 @@ func (s *Survey) SlowDisk() bool {
 }
 
 // SetAside reports whether a broker has a disk that is set aside.
-func (s *Survey) SetAside(broker int32) bool { return s.aside.Names(broker) }
+func (s *Situation) SetAside(broker int32) bool { return s.aside.Names(broker) }
 
 // Order is one change that the balancer has planned.
 type Order struct {

@@ -23,7 +23,7 @@ type Sessions struct {
 	conditions conditions
 	handovers  map[handoverID]time.Time // when those under way are overdue
 	failures   map[int32]failures
-	teams      teamLedger
+	teams      reportedUsage
 }
 
 type session struct {
@@ -52,7 +52,7 @@ func (s *Sessions) Reset(img *metadata.Image, now time.Time) {
 // been down as well, so no broker is assumed to be alive until it is heard.
 func (s *Sessions) TakeOver(img *metadata.Image, starting bool) {
 	s.unheard, s.reports, s.handovers = map[int32]bool{}, nil, nil
-	s.conditions, s.teams = nil, teamLedger{}
+	s.conditions, s.teams = nil, reportedUsage{}
 	for _, b := range img.Brokers() {
 		if starting && !b.Fenced {
 			s.unheard[b.ID] = true

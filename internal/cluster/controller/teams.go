@@ -111,20 +111,20 @@ func (g *teamGrowth) restore(topic string, id wire.UUID, old *metadata.DeletedTo
 		}
 	}
 
-	ledger := g.env.Sessions.teams.current(g.img)
+	counted := g.env.Sessions.teams.current(g.img)
 	replicas, bytes := t.Replicas, int64(0)
 	for n, p := range old.Partitions {
 		copies := int64(len(p.Replicas) - len(p.Adding))
 		replicas = min(replicas, copies)
-		if size, known := ledger.sizes[partitionID{old.ID, int32(n)}]; known {
+		if size, known := counted.sizes[partitionID{old.ID, int32(n)}]; known {
 			bytes += size * copies
-			ledger.sizes[partitionID{id, int32(n)}] = size // until its leader reports
+			counted.sizes[partitionID{id, int32(n)}] = size // until its leader reports
 		}
 	}
 	if !t.Owns(g.img, old.Name) { // otherwise they count already
 		bytes += uploadedBytes(g.img, old.Topic)
 	}
-	if total := ledger.of(t, g.img).stored + g.restored[t.Name] + bytes; t.CheckStorage(total) != nil {
+	if total := counted.of(t, g.img).stored + g.restored[t.Name] + bytes; t.CheckStorage(total) != nil {
 		return code.Errorf(code.PolicyViolation, "With topic '%s', team '%s' would store %d bytes, and its storage limit "+
 			"is %d (%s). Delete other topics, or ask an operator to raise the limit.",
 			topic, t.Name, total, t.Storage, team.KeyStorage)

@@ -101,8 +101,8 @@ func (st *store) inventory() *inventory {
 	return inv
 }
 
-// survey reads all files of a store that cannot be opened, and returns what is intact. It changes no file.
-func (st *store) survey() (*inventory, error) {
+// takeInventory reads all files of a store that cannot be opened, and returns what is intact. It changes no file.
+func (st *store) takeInventory() (*inventory, error) {
 	o := st.opt
 	inv := &inventory{Directory: o.Directory, Damaged: true}
 	snaps, err := openSnapshots(o.FS, o.Path)

@@ -323,7 +323,7 @@ func (v *voter) restore(ctx context.Context, damage *refusal) error {
 
 // suspend takes a node with damaged metadata out of raft, until restore. It returns the refusal if no other node could help.
 func (v *voter) suspend(damage *refusal) error {
-	own, err := v.store.survey()
+	own, err := v.store.takeInventory()
 	if err != nil {
 		return err
 	}

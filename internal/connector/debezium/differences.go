@@ -54,7 +54,7 @@ func Swapped(table TableName) string {
 func (d *Differences) Warn(table TableName, reason string, attributes ...any) {
 	// The frontier also gets a reason that is known, because a copy may have repaired the table since.
 	now := time.Now()
-	if last := d.events.journal.events; len(last) == 0 || last[len(last)-1].Reason != reason {
+	if last := d.events.copyEvents.events; len(last) == 0 || last[len(last)-1].Reason != reason {
 		d.events.note(connect.TableDiffers, table, now, reason)
 	}
 

@@ -35,7 +35,7 @@ type Events struct {
 	// Differences takes the warnings that must outlast the task.
 	Differences Differences
 
-	journal           journal
+	copyEvents        copyEvents
 	env               connect.Env
 	config            connect.Config
 	namespace         string

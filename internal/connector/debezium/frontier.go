@@ -7,8 +7,8 @@ import (
 	"github.com/klamm/klamm/connect"
 )
 
-// journal collects what has happened to the copies of the tables, until the worker asks for the frontier.
-type journal struct {
+// copyEvents collects what has happened to the copies of the tables, until the worker asks for the frontier.
+type copyEvents struct {
 	events []connect.TableEvent
 	// captured has the tables that the worker knows.
 	captured map[TableName]bool
@@ -18,29 +18,29 @@ type journal struct {
 
 // Frontier returns the frontier after a batch, and forgets the events that it has.
 func (e *Events) Frontier(b *Batch) connect.Frontier {
-	for d, isNoted := range e.journal.lasting {
-		if !isNoted && e.journal.captured[d.Table] {
+	for d, isNoted := range e.copyEvents.lasting {
+		if !isNoted && e.copyEvents.captured[d.Table] {
 			e.note(connect.TableDiffers, d.Table, time.Now(), d.Reason)
-			e.journal.lasting[d] = true
+			e.copyEvents.lasting[d] = true
 		}
 	}
 
-	f := connect.Frontier{HasBoundary: b.hasBoundary, Boundary: b.boundary, Time: b.committed, Events: e.journal.events}
-	e.journal.events = nil
+	f := connect.Frontier{HasBoundary: b.hasBoundary, Boundary: b.boundary, Time: b.committed, Events: e.copyEvents.events}
+	e.copyEvents.events = nil
 
 	return f
 }
 
 // Declare tells the worker that a table is captured.
 func (e *Events) Declare(table TableName) {
-	if !e.journal.captured[table] {
+	if !e.copyEvents.captured[table] {
 		e.note(connect.TableCaptured, table, time.Now(), "")
 	}
 }
 
 // HasDeclaredIn reports whether the task has seen a captured table in a schema or a database.
 func (e *Events) HasDeclaredIn(schema string) bool {
-	for table := range e.journal.captured {
+	for table := range e.copyEvents.captured {
 		if table.Schema == schema {
 			return true
 		}
@@ -52,7 +52,7 @@ func (e *Events) HasDeclaredIn(schema string) bool {
 func (e *Events) Describe(table TableName, key []string, types map[string]string) {
 	e.note(connect.TableDescribed, table, time.Now(), "")
 
-	event := &e.journal.events[len(e.journal.events)-1]
+	event := &e.copyEvents.events[len(e.copyEvents.events)-1]
 	event.Key = key
 	event.Types = types
 }
@@ -69,7 +69,7 @@ func (e *Events) noteFamilies(table TableName, columns []connect.Field) {
 	}
 
 	e.note(connect.TableTyped, table, time.Now(), "")
-	e.journal.events[len(e.journal.events)-1].Families = families
+	e.copyEvents.events[len(e.copyEvents.events)-1].Families = families
 }
 
 // familyOf gives all numbers one family, because a reader fails for a number that its column cannot hold.
@@ -96,13 +96,13 @@ func familyOf(s *connect.Schema) string {
 
 // KeepsDiffering tells readers of a reason why a topic differs from its table even after a copy. It holds until the task ends.
 func (e *Events) KeepsDiffering(table TableName, reason string) {
-	if e.journal.lasting == nil {
-		e.journal.lasting = map[difference]bool{}
+	if e.copyEvents.lasting == nil {
+		e.copyEvents.lasting = map[difference]bool{}
 	}
 
 	d := difference{Table: table, Reason: reason}
-	if _, isKnown := e.journal.lasting[d]; !isKnown {
-		e.journal.lasting[d] = false
+	if _, isKnown := e.copyEvents.lasting[d]; !isKnown {
+		e.copyEvents.lasting[d] = false
 	}
 }
 
@@ -110,11 +110,11 @@ func (e *Events) KeepsDiffering(table TableName, reason string) {
 // it cannot hold either has to be reported again.
 func (e *Events) forgetDropped() { clear(e.dropped) }
 
-// beginCopy says that a copy began at a time, when the journal had some events. What the copy has found out since then, such
+// beginCopy says that a copy began at a time, after so many events. What the copy has found out since then, such
 // as a new key, is no reason for another. Only the values that it has dropped still count.
 func (e *Events) beginCopy(table TableName, began time.Time, events int) {
-	for i := range e.journal.events[events:] {
-		e.journal.events[events+i].Time = began
+	for i := range e.copyEvents.events[events:] {
+		e.copyEvents.events[events+i].Time = began
 	}
 
 	e.note(connect.TableCopyBegan, table, began, "")
@@ -137,10 +137,10 @@ func (e *Events) DeclareOnly(tables []TableName) {
 		present[table] = true
 	}
 
-	for table := range e.journal.captured {
+	for table := range e.copyEvents.captured {
 		if !present[table] {
 			e.note(connect.TableDiffers, table, time.Now(), "the table was dropped or renamed, and its topic keeps its rows")
-			delete(e.journal.captured, table)
+			delete(e.copyEvents.captured, table)
 		}
 	}
 }
@@ -173,9 +173,9 @@ func (e *Events) noteCopied(table TableName) {
 
 	e.note(kind, table, time.Now(), "")
 
-	for d := range e.journal.lasting {
+	for d := range e.copyEvents.lasting {
 		if d.Table == table {
-			e.journal.lasting[d] = false
+			e.copyEvents.lasting[d] = false
 		}
 	}
 }
@@ -184,7 +184,7 @@ func (e *Events) noteCopied(table TableName) {
 func (e *Events) accept(patterns []string) {
 	e.forgetDropped()
 
-	for table := range e.journal.captured {
+	for table := range e.copyEvents.captured {
 		if matchesAny(patterns, table) {
 			e.note(connect.TableAccepted, table, time.Now(), "")
 		}
@@ -201,13 +201,13 @@ func (e *Events) note(kind connect.TableEventKind, table TableName, at time.Time
 		topic := topicName(e.baseName(table))
 		event.Table = connect.CapturedTable{Topic: topic, Server: e.prefix, Schema: table.Schema, Name: table.Table}
 
-		if e.journal.captured == nil {
-			e.journal.captured = map[TableName]bool{}
+		if e.copyEvents.captured == nil {
+			e.copyEvents.captured = map[TableName]bool{}
 		}
-		e.journal.captured[table] = true
+		e.copyEvents.captured[table] = true
 	}
 
-	e.journal.events = append(e.journal.events, event)
+	e.copyEvents.events = append(e.copyEvents.events, event)
 }
 
 // baseName is the name of a table's topic and schemas, before any character is replaced.

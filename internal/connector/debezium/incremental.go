@@ -154,7 +154,7 @@ func (n *Incremental) Copy(ctx context.Context, b *Batch) error {
 			n.events.forgetDropped()
 		}
 
-		began, events := time.Now(), len(n.events.journal.events)
+		began, events := time.Now(), len(n.events.copyEvents.events)
 		chunk, err := n.reader.ReadChunk(ctx, first.request(n.Cursor, n.limit))
 		n.delayed = chunk == nil && err == nil
 		switch {

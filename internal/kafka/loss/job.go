@@ -37,14 +37,14 @@ type Options struct {
 
 // Job is one process's part of a job. It outlasts the job's attempts, and is safe for concurrent use.
 type Job struct {
-	o      Options
-	ledger *Ledger
+	o       Options
+	stopLog *StopLog
 	// stopped is the loss at which the latest attempt has failed, or nil.
 	stopped atomic.Pointer[Error]
 }
 
 // NewJob returns a job that has met no loss.
-func NewJob(o Options) *Job { return &Job{o: o, ledger: NewLedger()} }
+func NewJob(o Options) *Job { return &Job{o: o, stopLog: NewStopLog()} }
 
 type jobKey struct{}
 
@@ -104,7 +104,7 @@ func (j *Job) Clear(ctx context.Context, cl *kgo.Client) error {
 }
 
 func (j *Job) clear(ctx context.Context, cl *kgo.Client, isOver func(Stop) bool) error {
-	open, err := j.ledger.Stops(ctx, cl)
+	open, err := j.stopLog.Stops(ctx, cl)
 	if err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (j *Job) Wait(ctx context.Context, cl *kgo.Client, pause time.Duration) boo
 	defer cancel()
 
 	for backoff.Sleep(waiting, pollInterval) {
-		_, isAccepted, err := j.ledger.lookUp(waiting, cl, stopped.id)
+		_, isAccepted, err := j.stopLog.lookUp(waiting, cl, stopped.id)
 		if isAccepted || stopped.needsLevel && release.Require08(waiting, cl) == nil {
 			break
 		}
@@ -141,7 +141,7 @@ func (j *Job) Wait(ctx context.Context, cl *kgo.Client, pause time.Duration) boo
 	return ctx.Err() == nil
 }
 
-// errNotStored marks a failure to write a stop to a ledger that the job can read.
+// errNotStored marks a failure to write a stop to a stop log that the job can read.
 var errNotStored = errors.New("the stop is not stored")
 
 // store writes the stop of a loss, unless a stop has it already, or it is accepted. It returns the id to accept.
@@ -152,7 +152,7 @@ func (j *Job) store(ctx context.Context, cl *kgo.Client, l Loss) (id string, isA
 	}
 	id = l.id(j.o.Name, topicID)
 
-	stored, isAccepted, err := j.ledger.lookUp(ctx, cl, id)
+	stored, isAccepted, err := j.stopLog.lookUp(ctx, cl, id)
 	switch {
 	case isAccepted || err != nil:
 		return id, isAccepted, err

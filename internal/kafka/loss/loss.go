@@ -1,10 +1,10 @@
 // Package loss is the one way in which a job stops instead of writing a wrong result, and continues once an operator has
 // accepted the loss. Connectors, SQL queries, views, stream applications and flows all use it.
 //
-// A job that meets a [Loss] asks [Job.Check]. Unless the loss is accepted, that stores a [Stop] in the [Ledger] and returns an
+// A job that meets a [Loss] asks [Job.Check]. Unless the loss is accepted, that stores a [Stop] in the [StopLog] and returns an
 // error that names the command to accept it. The job fails without moving its position, so each new attempt meets the same
 // loss again. A job's results therefore never depend on a stored stop: stops only inform operators and readers, and a job
-// that cannot reach the ledger still fails.
+// that cannot reach the stop log still fails.
 package loss
 
 import (

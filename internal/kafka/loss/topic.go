@@ -22,7 +22,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/record"
 )
 
-// TopicName is the topic of the ledger. Only its partition 0 is used.
+// TopicName is the topic of the stop log. Only its partition 0 is used.
 const TopicName = copying.LossesTopic
 
 const (

@@ -29,7 +29,7 @@ type resultHead struct {
 
 // result writes the topic. Its index says what the topic has, so only differences are written.
 type result struct {
-	*ledger
+	*committer
 	topic   *reader
 	respell func(key []byte) []byte
 
@@ -37,12 +37,12 @@ type result struct {
 	heldBytes int
 }
 
-func newResult(l *ledger, topic string, respell func([]byte) []byte) *result {
+func newResult(l *committer, topic string, respell func([]byte) []byte) *result {
 	return &result{
-		ledger:  l,
-		respell: respell,
-		topic:   &reader{Partition: Partition{Topic: topic}, position: &l.Result.position},
-		held:    map[string][]byte{},
+		committer: l,
+		respell:   respell,
+		topic:     &reader{Partition: Partition{Topic: topic}, position: &l.Result.position},
+		held:      map[string][]byte{},
 	}
 }
 

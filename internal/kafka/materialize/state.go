@@ -4,10 +4,10 @@ import "time"
 
 // State is a program's part of the store, and its result. Values are not empty. Its methods panic if the host fails.
 type State struct {
-	ledger *ledger
-	result *result
-	bound  Bound
-	key    []byte
+	committer *committer
+	result    *result
+	bound     Bound
+	key       []byte
 	// peers counts the views of its pool, and batch is set while some of them get the same records.
 	peers int
 	batch *batch
@@ -15,37 +15,37 @@ type State struct {
 
 // Get returns the value of a key, or nil. It is valid until the key is set.
 func (s *State) Get(key []byte) []byte {
-	return s.ledger.Get(s.fullKey(key))
+	return s.committer.Get(s.fullKey(key))
 }
 
 // Set replaces the value that a key has had so far. nil means none.
 func (s *State) Set(key, before, after []byte) {
 	key = s.fullKey(key)
-	s.ledger.remember(key, before)
-	s.ledger.replace(key, before, after)
-	s.ledger.relieve()
+	s.committer.remember(key, before)
+	s.committer.replace(key, before, after)
+	s.committer.relieve()
 }
 
 // Scan passes the keys from one up to before another, until each returns false. each may set any key, except those that are
 // yet to come.
 func (s *State) Scan(from, to []byte, each func(key, value []byte) bool) {
-	s.ledger.scan(keyIn(programSpace, from), keyIn(programSpace, to), func(key, value []byte) bool {
+	s.committer.scan(keyIn(programSpace, from), keyIn(programSpace, to), func(key, value []byte) bool {
 		return each(key[1:], value)
 	})
 }
 
 // ScanBackward is Scan in descending order.
 func (s *State) ScanBackward(from, to []byte, each func(key, value []byte) bool) {
-	s.ledger.scanBackward(keyIn(programSpace, from), keyIn(programSpace, to), func(key, value []byte) bool {
+	s.committer.scanBackward(keyIn(programSpace, from), keyIn(programSpace, to), func(key, value []byte) bool {
 		return each(key[1:], value)
 	})
 }
 
 // Mark returns the program's note about its state. It is empty in an old checkpoint.
-func (s *State) Mark() string { return s.ledger.Mark }
+func (s *State) Mark() string { return s.committer.Mark }
 
 // SetMark changes that note, with the next checkpoint.
-func (s *State) SetMark(mark string) { s.ledger.Mark = mark }
+func (s *State) SetMark(mark string) { s.committer.Mark = mark }
 
 // Bound returns what is known about the cut that the program is working toward.
 func (s *State) Bound() Bound { return s.bound }
@@ -67,10 +67,10 @@ func (s *State) Shared(key any, derive func() any) any {
 func (s *State) SetResult(key, value []byte) { s.result.set(key, value) }
 
 // Partitions returns the size of an input.
-func (s *State) Partitions(topic string) int32 { return s.ledger.Partitions(topic) }
+func (s *State) Partitions(topic string) int32 { return s.committer.Partitions(topic) }
 
 // Time returns the time of the next cut, as far as that is known. It never goes back.
-func (s *State) Time() time.Time { return time.UnixMilli(s.ledger.Clock) }
+func (s *State) Time() time.Time { return time.UnixMilli(s.committer.Clock) }
 
 func (s *State) fullKey(key []byte) []byte {
 	s.key = append(append(s.key[:0], programSpace), key...)

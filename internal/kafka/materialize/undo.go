@@ -25,7 +25,7 @@ func (l *undoLog) remember(key, before []byte) {
 }
 
 // relieve commits between two checkpoints, if the changes would not fit in memory otherwise.
-func (l *ledger) relieve() {
+func (l *committer) relieve() {
 	if l.Load() < 1 && len(l.block) < undoBlockBytes {
 		return
 	}
@@ -42,7 +42,7 @@ func (l *ledger) relieve() {
 }
 
 // rollBack returns to the last checkpoint, and reports whether it has changed the store. It can be interrupted and repeated.
-func (l *ledger) rollBack() (changed bool) {
+func (l *committer) rollBack() (changed bool) {
 	l.isUnfinished = l.Get([]byte{unfinishedSpace}) != nil
 
 	l.drain(undoSpace, l.commit, func(_, block []byte) {
@@ -55,7 +55,7 @@ func (l *ledger) rollBack() (changed bool) {
 	return changed || l.isUnfinished
 }
 
-func (l *ledger) undo(block []byte) {
+func (l *committer) undo(block []byte) {
 	next := func() (data []byte) {
 		size, start := binary.Uvarint(block)
 		if size > 0 {

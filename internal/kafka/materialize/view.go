@@ -24,7 +24,7 @@ const (
 
 // View is a result while one host has it. One goroutine at a time may use it.
 type View struct {
-	*ledger
+	*committer
 	o       Options
 	topics  []*inputTopic
 	inputs  []*input
@@ -47,10 +47,10 @@ type View struct {
 
 // Start checks the state of a view, and takes it back to its last checkpoint. The caller must close the view.
 func Start(h Host, o Options) (_ *View, err error) {
-	v := &View{ledger: &ledger{Host: h}, o: o, checkpointInterval: firstCheckpointInterval}
+	v := &View{committer: &committer{Host: h}, o: o, checkpointInterval: firstCheckpointInterval}
 	v.describe = v.saveInputs
-	v.result = newResult(v.ledger, o.Result, o.Respell)
-	v.state = &State{ledger: v.ledger, result: v.result, peers: 1}
+	v.result = newResult(v.committer, o.Result, o.Respell)
+	v.state = &State{committer: v.committer, result: v.result, peers: 1}
 
 	defer func() {
 		if err != nil {

@@ -121,13 +121,13 @@ func (b *Broker) Observe(_ *metadata.Delta, image *metadata.Image) {
 func (b *Broker) Register(ctx context.Context) error {
 	for began := time.Now(); ; {
 		err := b.tryRegister(ctx)
-		patience := b.Config.Duration("broker.session.timeout.ms") + registerSlack
+		retryLimit := b.Config.Duration("broker.session.timeout.ms") + registerSlack
 		switch {
 		case err == nil:
 			return b.checkPeers()
 		case ctx.Err() != nil:
 			return err
-		case errors.Is(err, code.DuplicateBrokerRegistration) && time.Since(began) < patience: // the last process may not have been given up yet
+		case errors.Is(err, code.DuplicateBrokerRegistration) && time.Since(began) < retryLimit: // the last process may not have been given up yet
 		case errors.Is(err, code.RequestTimedOut), errors.Is(err, code.NotController): // most controllers may be down
 		default:
 			return err

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// Patience is how long work waits in a line that does not move. Then it is refused, because those who have the memory
+	// StallTimeout is how long work waits in a line that does not move. Then it is refused, because those who have the memory
 	// may be waiting for it.
-	Patience = 10 * time.Second
+	StallTimeout = 10 * time.Second
 
 	// retryInterval is how often the first in a line looks for room. So releasing memory has nobody to wake.
 	retryInterval = 2 * time.Millisecond
@@ -53,7 +53,7 @@ func (a *Account) TryCharge(n int64) bool {
 }
 
 // Await is like Charge, but waits in line for room. It returns an *ExceededError if the charge can never fit or the line
-// has not moved for Patience, and ctx's error if that ends.
+// has not moved for StallTimeout, and ctx's error if that ends.
 func (a *Account) Await(ctx context.Context, what string, n int64) error {
 	if a == nil || n <= passingBytes && a.TryCharge(n) {
 		return nil
@@ -91,7 +91,7 @@ func (a *Account) wait(ctx context.Context, l *line, what string, n, extra int64
 	halved := began
 	for halvings := 0; ; {
 		total := a.family.Load() + n
-		if total > p.limitFor(total) || min(time.Since(arrived), time.Since(l.moved)) >= Patience {
+		if total > p.limitFor(total) || min(time.Since(arrived), time.Since(l.moved)) >= StallTimeout {
 			return 0, a.Charge(what, n)
 		}
 

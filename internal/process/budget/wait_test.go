@@ -26,7 +26,7 @@ func TestWorkThatDoesNotFitTogetherIsAllServed(t *testing.T) {
 					t.Error(err)
 				}
 
-				<-time.After(time.Second) // the last ones wait far longer than Patience
+				<-time.After(time.Second) // the last ones wait far longer than StallTimeout
 			})
 		}
 		working.Wait()
@@ -59,7 +59,7 @@ func TestWorkThatWaitsForEachOtherIsRefused(t *testing.T) {
 		}
 		working.Wait()
 
-		if waited := time.Since(began); waited != time.Second+Patience || pool.Refusals() == 0 {
+		if waited := time.Since(began); waited != time.Second+StallTimeout || pool.Refusals() == 0 {
 			t.Errorf("%d refusals after %v", pool.Refusals(), waited)
 		}
 	})

@@ -34,7 +34,7 @@ func describeBalancer(q *request) (any, error) {
 func closedNodes(q *request, active []int32) map[int32]bool {
 	closed := reassign.Cordoned(q.ctx, q.client, active)
 
-	ctx, cancel := context.WithTimeout(q.ctx, health.Patience)
+	ctx, cancel := context.WithTimeout(q.ctx, health.BrokerTimeout)
 	defer cancel()
 	status, err := balancer.Describe(ctx, q.client)
 	if err != nil {

@@ -108,7 +108,7 @@ func changeReplicas(q *request) (any, error) {
 	return list{Total: len(started)}, firstFailure(fails)
 }
 
-func planTrim(q *request, name string, to topics.Trim) ([]topics.Cut, error) {
+func planTrim(q *request, name string, to topics.Trim) ([]topics.PartitionTrim, error) {
 	t, err := topics.FindOne(q.ctx, q.client, name)
 	if err != nil {
 		return nil, err

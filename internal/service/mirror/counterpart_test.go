@@ -153,12 +153,12 @@ func TestAnInstanceWithOldRecordsLeavesTheCounterpartAlone(t *testing.T) {
 		old := f.inOld()
 		old.caughtUp()
 
-		ledger, _ := f.ledger(home)
+		handle, _ := f.handle(home)
 		cluster := old.describe().SourceCluster
 
 		// What the instance has read before it asks the home's brokers is from before the reversal.
 		isOld := true
-		_, err := old.store.PutCounterpart(f.ctx, ledger, func(m *mirrors.Stored) mirrors.Counterpart {
+		_, err := old.store.PutCounterpart(f.ctx, handle, func(m *mirrors.Stored) mirrors.Counterpart {
 			c := mirrors.CounterpartOf(m, cluster)
 			if isOld {
 				isOld = false

@@ -21,8 +21,9 @@ import (
 	"github.com/klamm/klamm/internal/service/mirror/setup"
 )
 
-// loneReconciler returns the ledger of a reconciler that no service would stop, and a function that runs it for a virtual minute.
-func (f *fixture) loneReconciler(more ...string) (ledger mirrors.Ledger, run func()) {
+// loneReconciler returns the stored state of a reconciler that no service would stop, and a function that runs it for a
+// virtual minute.
+func (f *fixture) loneReconciler(more ...string) (handle mirrors.Handle, run func()) {
 	connection, err := client.NewConfig(f.new.properties(), nil)
 	f.check(err)
 	connection.UseDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -37,18 +38,18 @@ func (f *fixture) loneReconciler(more ...string) (ledger mirrors.Ledger, run fun
 	f.check(err)
 	f.t.Cleanup(home.Close)
 
-	ledger.Name = name
-	ledger.Log, ledger.State = mirrors.NewLog(connection, slog.New(&f.log))
+	handle.Name = name
+	handle.Log, handle.State = mirrors.NewLog(connection, slog.New(&f.log))
 
 	var reading sync.WaitGroup
-	reading.Go(func() { ledger.Log.Run(f.ctx) })
+	reading.Go(func() { handle.Log.Run(f.ctx) })
 	f.t.Cleanup(reading.Wait)
 
-	f.check(ledger.Log.Sync(f.ctx))
-	ledger.Log.View(func() { ledger.ID = ledger.State.Mirror(name).Mirror.ID })
+	f.check(handle.Log.Sync(f.ctx))
+	handle.Log.View(func() { handle.ID = handle.State.Mirror(name).Mirror.ID })
 
 	o := reconciler.Options{
-		Ledger:        ledger,
+		Handle:        handle,
 		Definition:    f.definition(more...),
 		SourceCluster: f.describe().SourceCluster,
 		Home:          home,
@@ -60,7 +61,7 @@ func (f *fixture) loneReconciler(more ...string) (ledger mirrors.Ledger, run fun
 		Logger:        slog.New(&f.log),
 	}
 
-	return ledger, func() {
+	return handle, func() {
 		ctx, cancel := context.WithTimeout(f.ctx, time.Minute)
 		defer cancel()
 
@@ -77,13 +78,13 @@ func (c *cluster) has(topic string) bool {
 
 func TestAMirrorThatIsGoneChangesNothing(t *testing.T) {
 	t.Parallel()
-	for how, end := range map[string]func(*fixture, mirrors.Ledger){
-		"deleted": func(f *fixture, _ mirrors.Ledger) {
+	for how, end := range map[string]func(*fixture, mirrors.Handle){
+		"deleted": func(f *fixture, _ mirrors.Handle) {
 			_, err := f.store.Delete(f.ctx, name, false)
 			f.check(err)
 		},
-		"unreadable": func(f *fixture, ledger mirrors.Ledger) {
-			f.check(ledger.Update(f.ctx, func(*mirrors.Stored) []statelog.Record {
+		"unreadable": func(f *fixture, handle mirrors.Handle) {
+			f.check(handle.Update(f.ctx, func(*mirrors.Stored) []statelog.Record {
 				return []statelog.Record{{Key: []byte("future/" + name), Value: []byte("2")}}
 			}))
 		},
@@ -93,7 +94,7 @@ func TestAMirrorThatIsGoneChangesNothing(t *testing.T) {
 				f.old.CreateTopic(t, "letters", 1, 1)
 				f.old.CreateTopic(t, "unwanted", 1, 1)
 				f.billed()
-				ledger, linger := f.loneReconciler()
+				handle, linger := f.loneReconciler()
 				f.take(mirrors.Promote)
 
 				// The operator tidies up, and slows down the clients that are left in the old cluster.
@@ -105,8 +106,8 @@ func TestAMirrorThatIsGoneChangesNothing(t *testing.T) {
 				}})
 				f.check(err)
 
-				end(f, ledger)
-				f.check(ledger.Log.Sync(f.ctx))
+				end(f, handle)
+				f.check(handle.Log.Sync(f.ctx))
 				linger()
 
 				if err := f.new.write("letters", 0, "first=1"); err != nil {
@@ -133,7 +134,7 @@ func TestAPollFromBeforeTheDeletionCreatesAndDeletesNoTopic(t *testing.T) {
 		_, err := f.store.Begin(f.ctx, name, mirrors.Resync, []string{"orders"})
 		f.check(err)
 
-		// The reconciler has read the ledger, and is describing the clusters.
+		// The reconciler has read the stored state, and is describing the clusters.
 		reached, release := f.new.hold(kmsg.Metadata, []byte("orders"))
 		_, linger := f.loneReconciler()
 

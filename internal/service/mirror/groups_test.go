@@ -143,11 +143,11 @@ func TestAGroupOfAServiceWaitsOnlyForItsOwnTopics(t *testing.T) {
 
 func TestAnOlderReadingOfTheSameInstanceTakesNoOffsetsBack(t *testing.T) {
 	inBubble(t, 1, func(t *testing.T, f *fixture) {
-		ledger, topics := f.ledger(f.billed())
+		handle, topics := f.handle(f.billed())
 		f.check(f.store.Pause(f.ctx, name))
 		time.Sleep(time.Minute)
 
-		mover := &offsets.Mover{Ledger: ledger, Definition: f.definition(), Source: f.old.cl, Home: f.new.cl}
+		mover := &offsets.Mover{Handle: handle, Definition: f.definition(), Source: f.old.cl, Home: f.new.cl}
 		var readings []*offsets.Reading
 		for _, offset := range []int64{4, 7} {
 			f.old.commit("billing", "orders", offset)

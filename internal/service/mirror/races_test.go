@@ -58,12 +58,12 @@ func (c heldConn) Write(request []byte) (int, error) {
 	return c.Conn.Write(request)
 }
 
-// ledger returns the mirror's ledger as an instance has it, and the records of its topics.
-func (f *fixture) ledger(s *instance) (l mirrors.Ledger, topics map[string]*mirrors.Topic) {
+// handle returns the mirror's stored state as an instance has it, and the records of its topics.
+func (f *fixture) handle(s *instance) (l mirrors.Handle, topics map[string]*mirrors.Topic) {
 	f.check(s.log.Sync(f.ctx))
 	s.log.View(func() {
 		m := s.state.Mirror(name)
-		l, topics = mirrors.Ledger{Log: s.log, State: s.state, Name: name, ID: m.Mirror.ID}, maps.Clone(m.Topics)
+		l, topics = mirrors.Handle{Log: s.log, State: s.state, Name: name, ID: m.Mirror.ID}, maps.Clone(m.Topics)
 	})
 	return l, topics
 }
@@ -117,8 +117,8 @@ func TestAGroupIsNotReadyWhileItsTopicIsCopiedAgain(t *testing.T) {
 
 func TestAnOldReadingDoesNotTakeBackWhatAnotherInstanceHasCopied(t *testing.T) {
 	inBubble(t, 1, func(t *testing.T, f *fixture) {
-		ledger, topics := f.ledger(f.billed())
-		zombie := &offsets.Mover{Ledger: ledger, Definition: f.definition(), Source: f.old.cl, Home: f.new.cl}
+		handle, topics := f.handle(f.billed())
+		zombie := &offsets.Mover{Handle: handle, Definition: f.definition(), Source: f.old.cl, Home: f.new.cl}
 		old, err := zombie.Read(f.ctx, topics)
 		f.check(err)
 
@@ -139,16 +139,16 @@ func TestAnOldReadingDoesNotTakeBackWhatAnotherInstanceHasCopied(t *testing.T) {
 
 func TestAnInstanceThatIsLateDoesNotStopAPromotedTopic(t *testing.T) {
 	inBubble(t, 1, func(t *testing.T, f *fixture) {
-		ledger, topics := f.ledger(f.billed())
+		handle, topics := f.handle(f.billed())
 		f.take(mirrors.Failover)
 		f.new.mustWrite("orders", 0, "new=1")
 		f.old.mustWrite("orders", 0, "old=1")
 
-		o := copier.Options{Ledger: ledger, From: f.old.cl, To: f.new.cl, SourceCluster: f.describe().SourceCluster}
+		o := copier.Options{Handle: handle, From: f.old.cl, To: f.new.cl, SourceCluster: f.describe().SourceCluster}
 		o.Codecs, o.Logger = record.NewCodecs(0), slog.New(&f.log)
 		copier.Verify(f.ctx, o, map[mirrors.PartitionID]*mirrors.Topic{{Topic: "orders"}: topics["orders"]})
 
-		ledger.View(func(m *mirrors.Stored) {
+		handle.View(func(m *mirrors.Stored) {
 			if m.Stopped()["orders"] || strings.Contains(f.log.String(), "mirror_stopped") {
 				t.Error("the topic has stopped")
 			}
@@ -208,15 +208,15 @@ func TestALockAndAnUnlockThatArriveLateAreUndone(t *testing.T) {
 
 func TestAGroupWithoutMembersFollowsEachFailover(t *testing.T) {
 	inBubble(t, 1, func(t *testing.T, f *fixture) {
-		ledger, _ := f.ledger(f.billed())
+		handle, _ := f.handle(f.billed())
 
 		// The mirror gets no chance to look at the group in between.
 		f.check(f.store.Pause(f.ctx, name))
 		for _, toHome := range []bool{true, false, true} {
-			f.check(ledger.Update(f.ctx, func(m *mirrors.Stored) []statelog.Record {
+			f.check(handle.Update(f.ctx, func(m *mirrors.Stored) []statelog.Record {
 				return offsets.Disown(m, "orders", toHome)
 			}))
-			ledger.View(func(m *mirrors.Stored) {
+			handle.View(func(m *mirrors.Stored) {
 				if m.Groups["billing"].Home != toHome {
 					t.Errorf("the group stays behind: %+v", m.Groups["billing"])
 				}
@@ -253,7 +253,7 @@ func TestALateLockIsUndoneAfterAResyncButAnotherMirrorsLockStays(t *testing.T) {
 			f.caughtUp()
 		}
 
-		_, topics := f.ledger(f.moved())
+		_, topics := f.handle(f.moved())
 		f.take(mirrors.Resync, "orders")
 		lock(topics["orders"].SourceID)
 		f.new.mustWrite("orders", 0, "after=1")
@@ -268,8 +268,8 @@ func TestALateLockIsUndoneAfterAResyncButAnotherMirrorsLockStays(t *testing.T) {
 
 func TestAnInstanceThatHasMissedATopicForgetsNoGroup(t *testing.T) {
 	inBubble(t, 1, func(t *testing.T, f *fixture) {
-		ledger, _ := f.ledger(f.billed())
-		frozen := &offsets.Mover{Ledger: ledger, Definition: f.definition(), Source: f.old.cl, Home: f.new.cl}
+		handle, _ := f.handle(f.billed())
+		frozen := &offsets.Mover{Handle: handle, Definition: f.definition(), Source: f.old.cl, Home: f.new.cl}
 		_, err := frozen.Read(f.ctx, map[string]*mirrors.Topic{})
 		f.check(err)
 
@@ -302,7 +302,7 @@ func TestAnAppendToKafkaThatArrivesAfterAFailoverIsRefused(t *testing.T) {
 		f.old.likeKafka()
 		s := f.moved()
 		f.caughtUp()
-		_, topics := f.ledger(s)
+		_, topics := f.handle(s)
 		f.take(mirrors.Failover)
 
 		if err := f.appendAsMirror(topics["orders"], "late"); !errors.Is(err, kerr.InvalidProducerEpoch) {
@@ -334,7 +334,7 @@ func TestAnInstanceThatIsBehindStoresNoShifts(t *testing.T) {
 		f.old.likeKafka()
 		s := f.moved()
 		f.caughtUp()
-		ledger, topics := f.ledger(s)
+		handle, topics := f.handle(s)
 
 		// Another instance has copied three records, of which this one finds only the last, as after a compaction.
 		reached, release := f.new.hold(kmsg.Fetch, topics["orders"].HomeID[:])
@@ -346,7 +346,7 @@ func TestAnInstanceThatIsBehindStoresNoShifts(t *testing.T) {
 
 		f.new.mustWrite("orders", 0, "next=1")
 		f.caughtUp()
-		ledger.View(func(m *mirrors.Stored) {
+		handle.View(func(m *mirrors.Stored) {
 			if shifts := m.Shifts(mirrors.PartitionID{Topic: "orders"}); len(shifts) > 0 {
 				t.Errorf("the shifts are %v", shifts[0].Pairs)
 			}

@@ -22,7 +22,7 @@ import (
 func (f *fixture) copyWithoutIDs(s *instance, topic string) {
 	f.check(f.store.Pause(f.ctx, name))
 	time.Sleep(10 * time.Second)
-	ledger, topics := f.ledger(s)
+	handle, topics := f.handle(s)
 
 	config, err := client.NewConfig(f.old.properties(), nil)
 	f.check(err)
@@ -35,7 +35,7 @@ func (f *fixture) copyWithoutIDs(s *instance, topic string) {
 	f.t.Cleanup(from.Close)
 
 	c := copier.New(copier.Options{
-		Ledger:        ledger,
+		Handle:        handle,
 		From:          from,
 		To:            f.new.cl,
 		SourceCluster: f.describe().SourceCluster,

@@ -31,7 +31,7 @@ const (
 // runner does this instance's share of one mirror.
 type runner struct {
 	service *Service
-	ledger  mirrors.Ledger
+	handle  mirrors.Handle
 	mirror  *mirrors.Mirror
 	share   share
 	logger  *slog.Logger
@@ -43,7 +43,7 @@ type runner struct {
 func (s *Service) start(ctx context.Context, name string, m *mirrors.Mirror, own share) *runner {
 	r := &runner{
 		service: s,
-		ledger:  mirrors.Ledger{Log: s.log, State: s.state, Name: name, ID: m.ID},
+		handle:  mirrors.Handle{Log: s.log, State: s.state, Name: name, ID: m.ID},
 		mirror:  m,
 		share:   own,
 		logger:  s.env.Logger.With("mirror", name),
@@ -71,14 +71,14 @@ func (s *Service) start(ctx context.Context, name string, m *mirrors.Mirror, own
 func (r *runner) stop() {
 	r.cancel()
 	r.running.Wait()
-	r.service.metrics.forget(r.ledger.Name)
+	r.service.metrics.forget(r.handle.Name)
 }
 
 // awaitFailovers carries out the failovers of a counterpart until ctx ends. Everything else is done by the other cluster.
 func (r *runner) awaitFailovers(ctx context.Context) {
-	for r.share.reconciles(r.ledger.Name) && ctx.Err() == nil {
+	for r.share.reconciles(r.handle.Name) && ctx.Err() == nil {
 		if home, err := r.service.config.Connect(ctx); err == nil { // otherwise Health says what is wrong
-			reconciler.New(reconciler.Options{Ledger: r.ledger, Home: home, Logger: r.logger}).RunFailovers(ctx)
+			reconciler.New(reconciler.Options{Handle: r.handle, Home: home, Logger: r.logger}).RunFailovers(ctx)
 			home.Close()
 		}
 
@@ -101,7 +101,7 @@ func (r *runner) session(ctx context.Context, definition *mirrors.Definition) {
 	defer s.working.Wait()
 	defer cancel()
 
-	if r.share.reconciles(r.ledger.Name) {
+	if r.share.reconciles(r.handle.Name) {
 		s.working.Go(func() { s.newReconciler().Run(ctx) })
 	}
 	s.working.Go(func() { s.storeWaits(ctx) })
@@ -130,7 +130,7 @@ type session struct {
 
 func (s *session) newReconciler() *reconciler.Reconciler {
 	return reconciler.New(reconciler.Options{
-		Ledger:        s.ledger,
+		Handle:        s.handle,
 		Definition:    s.definition,
 		SourceCluster: s.mirror.SourceCluster,
 		Home:          s.home,
@@ -170,7 +170,7 @@ type partitionCounts struct {
 func (s *session) wanted(counts *partitionCounts) map[bool]map[mirrors.PartitionID]*mirrors.Topic {
 	wanted := map[bool]map[mirrors.PartitionID]*mirrors.Topic{false: {}, true: {}}
 	var all int64
-	s.ledger.View(func(m *mirrors.Stored) {
+	s.handle.View(func(m *mirrors.Stored) {
 		if counts.version != m.StatusVersion() {
 			counts.version, counts.byTopic = m.StatusVersion(), cmp.Or(m.Status(), &mirrors.Status{}).Topics
 		}
@@ -218,9 +218,9 @@ func (s *session) connect(ctx context.Context, wanted map[bool]map[mirrors.Parti
 }
 
 func (s *session) startCopier(ctx context.Context, from, to *client.Client, reversed bool) *copier.Copier {
-	counters := s.service.metrics.of(s.ledger.Name)
+	counters := s.service.metrics.of(s.handle.Name)
 	c := copier.New(copier.Options{
-		Ledger:        s.ledger,
+		Handle:        s.handle,
 		From:          from,
 		To:            to,
 		Reversed:      reversed,
@@ -244,13 +244,13 @@ func (s *session) storeWaits(ctx context.Context) {
 	for backoff.Sleep(ctx, waitsInterval) {
 		waits := s.waits()
 		same := true
-		s.ledger.View(func(m *mirrors.Stored) { same = reflect.DeepEqual(m.Waits[instance], waits) })
+		s.handle.View(func(m *mirrors.Stored) { same = reflect.DeepEqual(m.Waits[instance], waits) })
 		if same {
 			continue
 		}
 
 		limited, cancel := context.WithTimeout(ctx, layout.Timeout)
-		_ = s.ledger.Update(limited, func(m *mirrors.Stored) []statelog.Record { // the next round tries again
+		_ = s.handle.Update(limited, func(m *mirrors.Stored) []statelog.Record { // the next round tries again
 			return []statelog.Record{m.PutWaits(instance, waits)}
 		})
 		cancel()

@@ -35,7 +35,7 @@ func (f *fixture) billedStandby() *instance {
 
 // failOverWithCut kills an instance and the source, replaces a topic of the stored cut, and fails the named topics over.
 func (f *fixture) failOverWithCut(s *instance, topic string, cut *mirrors.CutTopic, names ...string) {
-	ledger, _ := f.ledger(s)
+	handle, _ := f.handle(s)
 	s.kill()
 	f.old.KillAll()
 
@@ -43,9 +43,9 @@ func (f *fixture) failOverWithCut(s *instance, topic string, cut *mirrors.CutTop
 	f.new.KillAll()
 	f.new.Start()
 
-	store, ledger := mirrors.OpenLedger(f.new.cl, ledger)
+	store, handle := mirrors.OpenHandle(f.new.cl, handle)
 	defer store.Close()
-	f.check(ledger.Update(f.ctx, func(m *mirrors.Stored) []statelog.Record {
+	f.check(handle.Update(f.ctx, func(m *mirrors.Stored) []statelog.Record {
 		return []statelog.Record{m.PutCutTopic(topic, cut)}
 	}))
 
@@ -56,14 +56,14 @@ func (f *fixture) failOverWithCut(s *instance, topic string, cut *mirrors.CutTop
 func TestLateCommitsDoNotMoveAGroupAfterAFailover(t *testing.T) {
 	inBubble(t, 1, func(t *testing.T, f *fixture) {
 		s := f.billedStandby()
-		ledger, topics := f.ledger(s)
+		handle, topics := f.handle(s)
 		s.kill()
 
-		store, ledger := mirrors.OpenLedger(f.new.cl, ledger)
+		store, handle := mirrors.OpenHandle(f.new.cl, handle)
 		defer store.Close()
 
 		f.old.commit("billing", "orders", 7)
-		frozen := &offsets.Mover{Ledger: ledger, Definition: f.definition(standby), Source: f.old.cl, Home: f.new.cl}
+		frozen := &offsets.Mover{Handle: handle, Definition: f.definition(standby), Source: f.old.cl, Home: f.new.cl}
 		reading, err := frozen.Read(f.ctx, topics)
 		f.check(err)
 
@@ -131,8 +131,8 @@ func TestTheSourceKeepsItsCutUntilItKnowsOfALateTopic(t *testing.T) {
 		_, err = f.new.cl.Admin.DeleteTopic(f.ctx, "refunds")
 		f.check(err)
 
-		ledger, _ := f.ledger(s)
-		f.check(ledger.Update(f.ctx, func(m *mirrors.Stored) []statelog.Record {
+		handle, _ := f.handle(s)
+		f.check(handle.Update(f.ctx, func(m *mirrors.Stored) []statelog.Record {
 			return []statelog.Record{m.PutTopic("refunds", &mirrors.Topic{Phase: mirrors.Copying, Reversed: true})}
 		}))
 
@@ -179,8 +179,8 @@ func TestATopicThatLeavesTheMirrorLeavesItsCut(t *testing.T) {
 		f.await("the topic has left", func(d *mirrors.Description) bool {
 			return !slices.ContainsFunc(d.Topics, func(t mirrors.TopicDescription) bool { return t.Name == "orders" })
 		})
-		ledger, _ := f.ledger(s)
-		ledger.View(func(m *mirrors.Stored) {
+		handle, _ := f.handle(s)
+		handle.View(func(m *mirrors.Stored) {
 			if cut := m.CutTopics["orders"]; cut != nil {
 				t.Errorf("a new topic with its name would return to %+v", cut)
 			}
@@ -196,11 +196,11 @@ func TestTheHomeClaimsTheCutOfTheSourceForAFailover(t *testing.T) {
 		f.inOld().awaitCut()
 		f.take(mirrors.Failover)
 
-		ledger, _ := f.ledger(s)
-		store, ledger := mirrors.OpenLedger(f.old.cl, ledger)
+		handle, _ := f.handle(s)
+		store, handle := mirrors.OpenHandle(f.old.cl, handle)
 		defer store.Close()
 
-		f.check(ledger.Read(f.ctx, func(m *mirrors.Stored) {
+		f.check(handle.Read(f.ctx, func(m *mirrors.Stored) {
 			if cut := m.CutTopics["orders"]; cut == nil || !cut.Claimed {
 				t.Errorf("an instance that was frozen could replace %+v", cut)
 			}
@@ -215,9 +215,9 @@ func TestATransactionThatIsOpenAtTheCutIsSetAsideWhole(t *testing.T) {
 		f.awaitCut()
 
 		// The standby copies the marker, and stores no later cut.
-		ledger, _ := f.ledger(s)
+		handle, _ := f.handle(s)
 		var cut mirrors.CutTopic
-		ledger.View(func(m *mirrors.Stored) { cut = *m.CutTopics["orders"] })
+		handle.View(func(m *mirrors.Stored) { cut = *m.CutTopics["orders"] })
 		end(true)
 		f.awaitCut()
 		f.failOverWithCut(s, "orders", &cut)
@@ -306,9 +306,9 @@ func TestAFirstCopyStoresTheEndsThatItsFloorsRiseTo(t *testing.T) {
 		home := f.start()
 		f.create(standby, mirrors.KeyRate+"=20000")
 
-		ledger, _ := f.ledger(home)
+		handle, _ := f.handle(home)
 		f.await("the ends are stored", func(*mirrors.Description) (stored bool) {
-			f.check(ledger.Read(f.ctx, func(m *mirrors.Stored) {
+			f.check(handle.Read(f.ctx, func(m *mirrors.Stored) {
 				stored = m.CutTopics["orders"] != nil
 				if stored && (m.CutTopics["orders"].Ends[0] != 40 || m.HasCutFor(m.Topics)) {
 					t.Errorf("the first copy has the cut %+v with %+v", m.CommonCut, m.CutTopics["orders"])

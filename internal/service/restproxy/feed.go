@@ -26,8 +26,8 @@ const (
 	scarceFeedBytes = 64 << 10
 	// memoryPause is how long a reader waits after a refusal of memory before it tries again.
 	memoryPause = 100 * time.Millisecond
-	// feedPatience is how long a full feed waits for its client. Then it stops reading, which frees the memory of the fetch.
-	feedPatience = 2 * time.Second
+	// feedTimeout is how long a full feed waits for its client. Then it stops reading, which frees the memory of the fetch.
+	feedTimeout = 2 * time.Second
 	// maxNotices is how many notices a feed keeps for its client.
 	maxNotices = 10
 )
@@ -336,12 +336,12 @@ func (f *feed) push(ctx context.Context, r *kgo.Record, heldUp *time.Duration) e
 
 	f.changed.raise()
 	began := time.Now()
-	patience := time.NewTimer(feedPatience)
-	defer patience.Stop()
+	timeout := time.NewTimer(feedTimeout)
+	defer timeout.Stop()
 	for f.isFull() {
 		select {
 		case <-f.drained:
-		case <-patience.C:
+		case <-timeout.C:
 			return records.ErrStop
 		case <-ctx.Done():
 			return ctx.Err()
@@ -351,7 +351,7 @@ func (f *feed) push(ctx context.Context, r *kgo.Record, heldUp *time.Duration) e
 	if f.account.Pool().Contended() {
 		*heldUp += time.Since(began)
 	}
-	if *heldUp > feedPatience {
+	if *heldUp > feedTimeout {
 		return records.ErrStop
 	}
 	return nil

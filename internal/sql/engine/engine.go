@@ -101,7 +101,7 @@ func New(o Options) *Engine {
 	o.ServiceID, o.QueryMemoryBytes = cmp.Or(o.ServiceID, DefaultServiceID), cmp.Or(o.QueryMemoryBytes, DefaultQueryMemoryBytes)
 	o.TotalMemoryBytes = cmp.Or(o.TotalMemoryBytes, 4*o.QueryMemoryBytes)
 	e := &Engine{Options: o, Functions: function.NewLibrary()}
-	e.stops.ledger = loss.NewLedger()
+	e.stops.log = loss.NewStopLog()
 	e.captures.tracker = frontier.NewTracker()
 	e.captures.types = map[string]knownTypes{}
 	if o.SpillBytes >= 0 {

@@ -288,7 +288,7 @@ func (w ViewWatcher) awaitFrontiers(ctx context.Context, view *catalog.Query, sp
 			return nil
 		case obstacle == "":
 			hoped = time.Now()
-		case time.Since(hoped) > viewPatience:
+		case time.Since(hoped) > viewTimeout:
 			return sqlstate.ObjectNotInPrerequisiteState.Errorf("%s", obstacle)
 		}
 
@@ -360,7 +360,7 @@ func (t *pullTopics) Cut(ctx context.Context, topics []string) ([]records.Span, 
 			return spans, nil
 		case b.Outage == "":
 			hoped = time.Now()
-		case time.Since(hoped) > viewPatience:
+		case time.Since(hoped) > viewTimeout:
 			return nil, errStale(b.Snapshot + ", and " + b.Outage)
 		}
 

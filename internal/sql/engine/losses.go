@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// stopsMaxAge is how long readers rely on a ledger in which no query had stopped. It spares lookups a request.
+	// stopsMaxAge is how long readers rely on a stop log in which no query had stopped. It spares lookups a request.
 	stopsMaxAge = time.Second
-	// stopsTimeout limits their wait for the ledger.
+	// stopsTimeout limits their wait for the stop log.
 	stopsTimeout = 2 * time.Second
 )
 
@@ -29,8 +29,8 @@ var errViewChanged = errors.New("the view has changed since its loss was accepte
 
 // stops is what an engine knows about queries that have stopped at a loss, on any server.
 type stops struct {
-	ledger *loss.Ledger
-	// noneAt is when the ledger last had no stop of a query, in ns since 1970.
+	log *loss.StopLog
+	// noneAt is when the stop log last had no stop of a query, in ns since 1970.
 	noneAt atomic.Int64
 }
 
@@ -79,7 +79,7 @@ func (x *selects) checkWriters(p *plan.Plan) error {
 	return nil
 }
 
-// storedStops returns none if the ledger cannot be read. A result is then as old as its query's last commit, but not wrong.
+// storedStops returns none if the stop log cannot be read. A result is then as old as its query's last commit, but not wrong.
 func (x *selects) storedStops() []loss.Stop {
 	connect, began := x.viewWatcher().Connect, time.Now()
 	if connect == nil || began.Sub(time.Unix(0, x.stops.noneAt.Load())) < stopsMaxAge {
@@ -94,7 +94,7 @@ func (x *selects) storedStops() []loss.Stop {
 		return nil
 	}
 
-	stored, _ := x.stops.ledger.Stops(ctx, cl.Client)
+	stored, _ := x.stops.log.Stops(ctx, cl.Client)
 	stored = slices.DeleteFunc(stored, func(s loss.Stop) bool { return s.Job.Kind != loss.Query })
 	if len(stored) == 0 {
 		x.stops.noneAt.Store(began.UnixNano())

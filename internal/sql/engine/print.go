@@ -64,7 +64,7 @@ func (x *inspector) print(s *syntax.Print) (Result, error) {
 func (p *Printout) Run(ctx context.Context, each func(line string) error) (err error) {
 	defer recoverAsError(&err)
 	key := &printer{title: "Key", header: schema.KeyHeader, registry: p.cluster.Registry(), window: p.window}
-	key.cutter = exec.NewWindowCutter(p.window)
+	key.cutter = exec.NewWindowSplitter(p.window)
 	value := &printer{title: "Value", header: schema.ValueHeader, registry: p.cluster.Registry()}
 
 	ctx, account := budget.Scope(ctx)
@@ -107,7 +107,7 @@ type printer struct {
 	title, header string
 	registry      format.Registry
 	window        *plan.KeyWindow
-	cutter        exec.WindowCutter
+	cutter        exec.WindowSplitter
 	format        string // the last one that it has named
 }
 

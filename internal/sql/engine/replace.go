@@ -226,7 +226,7 @@ func (w ViewWatcher) watchReplacement(ctx context.Context, q *catalog.Query) err
 		switch obstacle := cmp.Or(err, w.obstacle(next, p), w.checkServer(ctx, next)); {
 		case obstacle == nil:
 			hoped = time.Now()
-		case time.Since(hoped) > viewPatience:
+		case time.Since(hoped) > viewTimeout:
 			return obstacle
 		}
 	}

@@ -102,7 +102,7 @@ func (x *viewMaintenance) awaitSkip(q *catalog.Query, before materialize.Faults)
 			return err
 		}
 
-		if q.Paused || time.Since(began) > viewPatience {
+		if q.Paused || time.Since(began) > viewTimeout {
 			return cmp.Or(w.obstacle(q, p), w.checkServer(x.ctx, q), errors.New("the view is still restarting"))
 		}
 	}

@@ -38,7 +38,7 @@ func (x *persistentQueries) putQuery(q *catalog.Query) (records []statelog.Recor
 		}
 	}
 
-	x.resolver.warnAboutCuts(q.Plan)
+	x.resolver.warnAboutJoinedViews(q.Plan)
 
 	changed := map[string]bool{}
 	for _, table := range needed {

@@ -10,7 +10,7 @@ import (
 
 // warnAboutVersions names the tables whose versions a push query needs and may not get. It changes no other query.
 func (x *resolver) warnAboutVersions(p *plan.Plan) {
-	x.warnAboutCuts(p)
+	x.warnAboutJoinedViews(p)
 
 	tables, _ := p.JoinedTables()
 	for _, table := range tables {
@@ -29,8 +29,8 @@ func (x *resolver) warnAboutVersions(p *plan.Plan) {
 	}
 }
 
-// warnAboutCuts warns if a stream is joined with a materialized view, which has no version for each moment.
-func (x *resolver) warnAboutCuts(p *plan.Plan) {
+// warnAboutJoinedViews warns if a stream is joined with a materialized view, which has no version for each moment.
+func (x *resolver) warnAboutJoinedViews(p *plan.Plan) {
 	tables, _ := p.JoinedTables()
 	if len(tables) == 0 {
 		return

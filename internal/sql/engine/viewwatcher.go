@@ -25,8 +25,8 @@ const (
 	// A wait for a view asks again after a pause that doubles between these.
 	shortestViewPause = 2 * time.Millisecond
 	longestViewPause  = 100 * time.Millisecond
-	// viewPatience is how long it lasts while the view has failed or no server runs it. Either may pass by itself.
-	viewPatience = 15 * time.Second
+	// viewTimeout is how long it lasts while the view has failed or no server runs it. Either may pass by itself.
+	viewTimeout = 15 * time.Second
 )
 
 var errNoViewServer = errors.New("no SQL server runs it; start one with: klamm sql serve")
@@ -241,7 +241,7 @@ func (w ViewWatcher) await(
 		switch obstacle = cmp.Or(obstacle, w.checkServer(ctx, q)); {
 		case obstacle == nil:
 			hoped = time.Now()
-		case q.Paused || time.Since(hoped) > viewPatience:
+		case q.Paused || time.Since(hoped) > viewTimeout:
 			return p, obstacle
 		}
 	}

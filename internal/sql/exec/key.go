@@ -29,22 +29,22 @@ func (k Key) isNull() bool { return len(k.Values) == 0 || k.hasNull() }
 type KeyCodec struct {
 	codec format.Codec // nil for the internal format
 	width int
-	WindowCutter
+	WindowSplitter
 }
 
 // NewKeyCodec returns the codec for the keys of a source. It is not safe for concurrent use.
 func NewKeyCodec(s *plan.Source, r format.Registry) *KeyCodec {
 	o := s.FormatOptions(plan.KeyRole, r)
-	return &KeyCodec{format.New(o), len(o.Columns), NewWindowCutter(s.Window)}
+	return &KeyCodec{format.New(o), len(o.Columns), NewWindowSplitter(s.Window)}
 }
 
 // keysOf returns the codec for the stores and internal topics of a step.
 func keysOf(p plan.Partitioning) serde.Serde[Key] {
 	if p.Columns == nil {
-		return &KeyCodec{WindowCutter: NewWindowCutter(p.Window)}
+		return &KeyCodec{WindowSplitter: NewWindowSplitter(p.Window)}
 	}
 	o := format.Options{Spec: p.Spec, Columns: p.Columns, IsKey: true}
-	return &KeyCodec{format.New(o), len(o.Columns), NewWindowCutter(p.Window)}
+	return &KeyCodec{format.New(o), len(o.Columns), NewWindowSplitter(p.Window)}
 }
 
 // Append implements serde.Serde.

@@ -25,15 +25,15 @@ func hoppingWindows(w *syntax.Window) streams.Windows {
 	return windows.In(zone)
 }
 
-// WindowCutter divides the key of a record into the key itself and the bounds of its window.
-type WindowCutter struct {
+// WindowSplitter divides the key of a record into the key itself and the bounds of its window.
+type WindowSplitter struct {
 	window *plan.KeyWindow
 	zoned  *streams.Windows // nil unless the sizes vary
 }
 
-// NewWindowCutter returns the cutter for keys with some windows. w is nil if they have none.
-func NewWindowCutter(w *plan.KeyWindow) WindowCutter {
-	c := WindowCutter{window: w}
+// NewWindowSplitter returns the splitter for keys with some windows. w is nil if they have none.
+func NewWindowSplitter(w *plan.KeyWindow) WindowSplitter {
+	c := WindowSplitter{window: w}
 	if w != nil && w.Zone != "" {
 		c.zoned = new(hoppingWindows(&syntax.Window{Size: w.Size, Advance: w.Advance, Offset: w.Offset, Zone: w.Zone}))
 	}
@@ -41,7 +41,7 @@ func NewWindowCutter(w *plan.KeyWindow) WindowCutter {
 }
 
 // Cut returns data and false if keys have no windows, or if data is too short.
-func (c WindowCutter) Cut(data []byte) (key []byte, start, end int64, ok bool) {
+func (c WindowSplitter) Cut(data []byte) (key []byte, start, end int64, ok bool) {
 	size := 8
 	if c.window != nil && c.window.Kind == syntax.Session {
 		size = 16

@@ -38,7 +38,7 @@ func newWritingCodecs(s *plan.Source, r format.Registry, current settings.Settin
 	key.KeepsNulls = current.IsStandard()
 	value.KeepsNulls = current.IsStandard()
 
-	return &KeyCodec{format.New(key), len(key.Columns), NewWindowCutter(s.Window)}, format.New(value)
+	return &KeyCodec{format.New(key), len(key.Columns), NewWindowSplitter(s.Window)}, format.New(value)
 }
 
 // Record returns the record for a row that is laid out as the source's Scope. Without ROWTIME, it has the current time.

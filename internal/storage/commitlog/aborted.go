@@ -71,7 +71,7 @@ func (lt *LogTxns) eachAborted(from, to int64, class iosched.Class, restart func
 		// The lists of one moment belong together: each transaction is either before StoredTo or in txns.aborted.
 		ss.st.Lock()
 		txns := lt.txnIndex
-		segs, cuts := ss.segs, ss.cuts
+		segs, truncations := ss.segs, ss.truncations
 		first := max(from, ss.start)
 		ss.st.Unlock()
 
@@ -83,7 +83,7 @@ func (lt *LogTxns) eachAborted(from, to int64, class iosched.Class, restart func
 		more, err := ss.visitStored(segs, &txns, first, to, class, visit)
 
 		ss.st.Lock()
-		truncated := ss.cuts != cuts
+		truncated := ss.truncations != truncations
 		ss.st.Unlock()
 
 		switch {
@@ -125,7 +125,7 @@ func (ss *segmentStore) abortedIn(segs segmentList, i int, longest int64, class 
 	ss.st.Lock()
 	list, loaded := s.aborted, s.abortedLoaded
 	s.used = ss.d.indexes.round.Load()
-	cuts := ss.cuts
+	truncations := ss.truncations
 	ss.st.Unlock()
 	if loaded {
 		return list, nil
@@ -143,7 +143,7 @@ func (ss *segmentStore) abortedIn(segs segmentList, i int, longest int64, class 
 
 	ss.st.Lock()
 	defer ss.st.Unlock()
-	if ss.cuts != cuts {
+	if ss.truncations != truncations {
 		return nil, errDropped
 	}
 	if !intact && s.summary != summaryUnwanted {

@@ -25,7 +25,7 @@ type cleaning struct {
 	store     *segmentStore
 	compactor *LogCompactor
 	// commit is Log.replaceCleaned.
-	commit func(old []*segment, with *segment, cuts uint32, gone []int64, purged, reach int64) error
+	commit func(old []*segment, with *segment, truncations uint32, gone []int64, purged, reach int64) error
 
 	dir   partitionDir
 	o     *Options
@@ -180,7 +180,7 @@ func (c *cleaning) rewrite(i, n int) error {
 	}
 
 	gone, purged := c.filter.Purged()
-	if err := c.commit(old, out.with, c.cuts, gone, purged, max(c.filter.Indexed(), until)); err != nil {
+	if err := c.commit(old, out.with, c.truncations, gone, purged, max(c.filter.Indexed(), until)); err != nil {
 		return err
 	}
 	out.keep()

@@ -43,13 +43,13 @@ func (c *cleanState) truncate(end int64) {
 // cleanable says what can be cleaned in a log: sealed segments whose records are replicated, whose transactions have ended, and
 // which are older than min.compaction.lag.ms.
 type cleanable struct {
-	segs  segmentList
-	from  int64  // the records before this offset were cleaned before
-	to    int64  // offset after the last segment
-	clean int64  // bytes of the segments before from
-	dirty int64  // bytes of the others
-	delay int64  // ms since records have had to be cleaned because of max.compaction.lag.ms, or 0
-	cuts  uint32 // see segmentStore
+	segs        segmentList
+	from        int64  // the records before this offset were cleaned before
+	to          int64  // offset after the last segment
+	clean       int64  // bytes of the segments before from
+	dirty       int64  // bytes of the others
+	delay       int64  // ms since records have had to be cleaned because of max.compaction.lag.ms, or 0
+	truncations uint32 // see segmentStore
 }
 
 // choose adds the sealed segments that end at or before offset stable and are old enough at now, in ms.
@@ -113,7 +113,7 @@ func (lc *LogCompactor) cleanable(now int64) cleanable {
 	o := lc.opts.Load()
 	lc.store.st.Lock()
 	defer lc.store.st.Unlock()
-	c := cleanable{from: lc.cleaned.to, to: lc.store.start, cuts: lc.store.cuts}
+	c := cleanable{from: lc.cleaned.to, to: lc.store.start, truncations: lc.store.truncations}
 	if c.from < lc.store.start || c.from > lc.store.end {
 		c.from = lc.store.start
 	}
@@ -122,11 +122,11 @@ func (lc *LogCompactor) cleanable(now int64) cleanable {
 }
 
 // noteCleaned notes that a cleaning has seen all records before offset to at the time ms, unless the log was truncated meanwhile.
-func (lc *LogCompactor) noteCleaned(to, ms int64, cuts uint32) {
+func (lc *LogCompactor) noteCleaned(to, ms int64, truncations uint32) {
 	lc.store.st.Lock()
 	defer lc.store.st.Unlock()
 
-	if lc.store.cuts == cuts && to <= lc.floorLimit() {
+	if lc.store.truncations == truncations && to <= lc.floorLimit() {
 		lc.cleaned.to, lc.cleaned.at = to, ms
 		lc.store.stale = true
 	}
@@ -150,7 +150,7 @@ func (l *Log) clean(ctx context.Context, c cleanable, memory cleanerMemory, pace
 	if err != nil {
 		return Cleaned{}, err
 	}
-	l.compactor.noteCleaned(w.filter.Indexed(), w.now, c.cuts)
+	l.compactor.noteCleaned(w.filter.Indexed(), w.now, c.truncations)
 
 	w.stats.From, w.stats.To = c.from, w.filter.Indexed()
 	w.stats.RecordsBefore, w.stats.RecordsAfter = w.filter.Records()
@@ -219,7 +219,7 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 // after the last tombstone or marker that it lacks. If the log has changed there since the cleaning began, the error is
 // errDropped. So it is if the log has become a standby, and the cleaning has used records up to an offset, reach, that is
 // no longer final.
-func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []int64, purged, reach int64) error {
+func (l *Log) replaceCleaned(old []*segment, with *segment, truncations uint32, gone []int64, purged, reach int64) error {
 	aborted, err := l.txns.abortedBetween(with.Base, with.Until, iosched.Bulk)
 	if err != nil {
 		return err
@@ -231,7 +231,7 @@ func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []
 		return err
 	}
 	l.store.st.Lock()
-	same := l.store.cuts == cuts && l.store.segs.hasSealed(old) && reach <= l.compactor.floorLimit()
+	same := l.store.truncations == truncations && l.store.segs.hasSealed(old) && reach <= l.compactor.floorLimit()
 	l.store.st.Unlock()
 	if !same {
 		return errDropped

@@ -153,7 +153,7 @@ func (lf *logFlusher) syncSegments(until *syncPoint) (int64, error) {
 	lf.store.st.Lock()
 	end, segs := lf.store.end, lf.store.segs[max(0, lf.store.segs.search(lf.settled)):]
 	// After a truncation, the offsets and positions of a point may belong to other records. There is none while fmu is held.
-	partly := until != nil && until.cuts == lf.store.cuts && until.last != nil
+	partly := until != nil && until.truncations == lf.store.truncations && until.last != nil
 	if partly {
 		end = until.end
 	}

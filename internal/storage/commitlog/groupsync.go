@@ -18,16 +18,16 @@ const syncGroup = 16
 
 // syncPoint is the end of a log at one moment.
 type syncPoint struct {
-	lf   *logFlusher
-	end  int64
-	cuts uint32
-	last *segment // nil if there was none
-	size int64    // of last
+	lf          *logFlusher
+	end         int64
+	truncations uint32
+	last        *segment // nil if there was none
+	size        int64    // of last
 }
 
 // point returns the log's end. st is held.
 func (lf *logFlusher) point() syncPoint {
-	p := syncPoint{lf: lf, end: lf.store.end, cuts: lf.store.cuts, last: lf.store.segs.last()}
+	p := syncPoint{lf: lf, end: lf.store.end, truncations: lf.store.truncations, last: lf.store.segs.last()}
 	if p.last != nil {
 		p.size = p.last.size
 	}

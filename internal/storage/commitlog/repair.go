@@ -45,9 +45,9 @@ type repair struct {
 	sources []Source
 
 	// What the log was like when the attempt began.
-	state segmentState
-	cuts  uint32
-	own   Progress
+	state       segmentState
+	truncations uint32
+	own         Progress
 
 	// old are the segments that are replaced. It is empty if their files are missing altogether.
 	old segmentList
@@ -82,7 +82,7 @@ func (r *repair) look() {
 	ss := &r.log.store
 	ss.st.Lock()
 	defer ss.st.Unlock()
-	r.state, r.cuts = ss.segmentState, ss.cuts
+	r.state, r.truncations = ss.segmentState, ss.truncations
 }
 
 // ofSegment repairs the segment that has d, or writes one for offsets that no segment has.
@@ -164,7 +164,7 @@ func (r *repair) probe(d *Damage) error {
 // seal makes sure that the offsets before until are in sealed segments, and durable. What replaces a segment is durable, so
 // neither what precedes it nor the name of the next one may lag behind.
 func (r *repair) seal(until int64) error {
-	l, cuts := r.log, r.cuts
+	l, truncations := r.log, r.truncations
 	if err := l.rollBefore(until); err != nil {
 		return err
 	}
@@ -175,7 +175,7 @@ func (r *repair) seal(until int64) error {
 		return err
 	}
 
-	if r.look(); r.cuts != cuts {
+	if r.look(); r.truncations != truncations {
 		return errDropped
 	}
 	return nil

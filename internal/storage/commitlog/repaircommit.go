@@ -101,7 +101,7 @@ func (r *repair) stands(replayed *replay) bool {
 	ss.st.Lock()
 	defer ss.st.Unlock()
 
-	if ss.cuts != r.cuts || with.Until <= ss.start {
+	if ss.truncations != r.truncations || with.Until <= ss.start {
 		return false
 	}
 	if replayed == nil && ss.lacksState(with.Base, with.Until) {

@@ -119,7 +119,7 @@ func (l *Log) endAt(at int64) {
 	l.store.end = at
 	l.store.hw = min(l.store.hw, at)
 	l.store.eps = l.store.eps.Cut(at)
-	l.store.cuts++
+	l.store.truncations++
 	l.store.keepDamage()
 	l.store.stale = true
 

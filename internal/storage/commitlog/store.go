@@ -28,8 +28,8 @@ type segmentStore struct {
 	// together with the offsets. It is never held across I/O.
 	st sync.Mutex
 	segmentState
-	cuts  uint32  // counts truncations since the log was opened
-	views []*View // the open ones
+	truncations uint32  // counts truncations since the log was opened
+	views       []*View // the open ones
 }
 
 // epochAt implements Log.EpochAt.

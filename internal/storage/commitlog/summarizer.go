@@ -26,9 +26,9 @@ type logSummarizer struct {
 	compactor *LogCompactor
 	journal   *logJournal
 
-	change *sync.Mutex // the log's; guards surveyed
-	// surveyed says that the cache files that belong to nothing were removed since the log was opened.
-	surveyed bool
+	change *sync.Mutex // the log's; guards listed
+	// listed says that the cache files that belong to nothing were removed since the log was opened.
+	listed bool
 
 	mu *sync.Mutex // the log's; guards pace
 	// pace decides which summaries get a snapshot of the producers.
@@ -205,7 +205,7 @@ func (ls *logSummarizer) complete() {
 	if ls.Failed() != nil || ls.d.Full() {
 		return
 	}
-	ls.survey()
+	ls.listCacheFiles()
 	ls.renewSnapshot()
 
 	ls.store.st.Lock()
@@ -217,16 +217,16 @@ func (ls *logSummarizer) complete() {
 	}
 }
 
-// survey looks once which sealed segments have summaries, and removes the cache files that belong to nothing. An older release
-// leaves those behind, because it does not know them.
-func (ls *logSummarizer) survey() {
+// listCacheFiles looks once which sealed segments have summaries, and removes the cache files that belong to nothing. An
+// older release leaves those behind, because it does not know them.
+func (ls *logSummarizer) listCacheFiles() {
 	ls.change.Lock()
 	defer ls.change.Unlock()
 
 	ls.store.st.Lock()
 	unknown, segs := ls.store.sealedIn(summaryUnknown), ls.store.segs
 	ls.store.st.Unlock()
-	if len(unknown) == 0 && (ls.surveyed || len(segs) == 0) {
+	if len(unknown) == 0 && (ls.listed || len(segs) == 0) {
 		return
 	}
 
@@ -234,7 +234,7 @@ func (ls *logSummarizer) survey() {
 	if err != nil {
 		return
 	}
-	ls.surveyed = true
+	ls.listed = true
 
 	found := map[string]bool{}
 	for _, e := range list {
@@ -297,7 +297,7 @@ func (ls *logSummarizer) renewSnapshot() {
 func (ls *logSummarizer) summarizeEarlier(s *segment) {
 	ss := ls.store
 	ss.st.Lock()
-	cuts := ss.cuts
+	truncations := ss.truncations
 	end := ss.segs.endOf(ss.segs.search(s.Base), ss.end)
 	wanted := ss.summarizable(end)
 	ss.st.Unlock()
@@ -312,7 +312,7 @@ func (ls *logSummarizer) summarizeEarlier(s *segment) {
 	defer ls.change.Unlock()
 
 	ss.st.Lock()
-	same := ss.cuts == cuts && ss.segs.has(s) && s.summary == summaryMissing && !ls.deleted()
+	same := ss.truncations == truncations && ss.segs.has(s) && s.summary == summaryMissing && !ls.deleted()
 	head := ss.summaryOf(s, end, ls.compactor.cleaned.purges.end)
 	ss.st.Unlock()
 	if !same {

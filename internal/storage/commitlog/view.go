@@ -16,10 +16,10 @@ type View struct {
 	// Start is the log's start, End its high watermark, and Purged what LogCompactor.Purged returned.
 	Start, End, Purged int64
 
-	store *segmentStore
-	segs  segmentList
-	eps   leaderepoch.History
-	cuts  uint32
+	store       *segmentStore
+	segs        segmentList
+	eps         leaderepoch.History
+	truncations uint32
 	// missing has the offsets that no segment has.
 	missing []*Damage
 
@@ -38,13 +38,13 @@ func (l *Log) View() *View {
 	defer ss.st.Unlock()
 
 	v := &View{
-		Start:  ss.start,
-		End:    max(ss.start, ss.hw),
-		Purged: l.compactor.cleaned.purges.end,
-		store:  ss,
-		segs:   ss.segs,
-		eps:    slices.Clone(ss.eps),
-		cuts:   ss.cuts,
+		Start:       ss.start,
+		End:         max(ss.start, ss.hw),
+		Purged:      l.compactor.cleaned.purges.end,
+		store:       ss,
+		segs:        ss.segs,
+		eps:         slices.Clone(ss.eps),
+		truncations: ss.truncations,
 	}
 	v.missing = ss.damageIn(nil)
 	ss.views = append(ss.views, v)
@@ -177,7 +177,7 @@ func (v *View) ended() error {
 	v.store.st.Lock()
 	defer v.store.st.Unlock()
 
-	if v.closed || v.cuts != v.store.cuts || v.store.deleted() {
+	if v.closed || v.truncations != v.store.truncations || v.store.deleted() {
 		return ErrViewEnded
 	}
 	return nil
@@ -186,7 +186,7 @@ func (v *View) ended() error {
 // keepForViews opens a replaced segment for the views that have it. It comes after the change is published, so that no
 // new view gets the segment, and before the file is deleted.
 func (ss *segmentStore) keepForViews(s *segment) {
-	needs := func(v *View) bool { return v.cuts == ss.cuts && v.segs.has(s) }
+	needs := func(v *View) bool { return v.truncations == ss.truncations && v.segs.has(s) }
 
 	ss.st.Lock()
 	needed := slices.ContainsFunc(ss.views, needs)

@@ -38,7 +38,7 @@ func (lf *logFlusher) sharing(s *segment, n int, o *Options) bool {
 
 // share adds an append of n bytes that ends at offset end to the write-ahead log. head is from walbinding.AppendHead. mu is held.
 func (lf *logFlusher) share(head []byte, pieces [][]byte, n int, end int64) {
-	if lf.d.wal.Add(lf, &lf.inWAL, wal.Mark{Offset: end, Epoch: lf.store.cuts}, head, pieces, n) {
+	if lf.d.wal.Add(lf, &lf.inWAL, wal.Mark{Offset: end, Epoch: lf.store.truncations}, head, pieces, n) {
 		return
 	}
 
@@ -54,7 +54,7 @@ func (lf *logFlusher) Committed(k wal.Mark) {
 	}
 
 	lf.store.st.Lock()
-	current := lf.store.cuts == k.Epoch
+	current := lf.store.truncations == k.Epoch
 	lf.store.st.Unlock()
 
 	if current {

@@ -25,10 +25,10 @@ const (
 	mostFileDescriptors = 1024
 	// mostNodeDescriptors is how many descriptors are kept for connections of other nodes at most.
 	mostNodeDescriptors = 256
-	// openPatience is how long opening a file waits for a descriptor. Operations on open files wait
+	// openTimeout is how long opening a file waits for a descriptor. Operations on open files wait
 	// as long as it takes: callers could not tell a sync that was refused from one that failed.
-	openPatience = 5 * time.Second
-	forever      = math.MaxInt64
+	openTimeout = 5 * time.Second
+	forever     = math.MaxInt64
 )
 
 // Descriptors shares the file descriptors of a process between files and
@@ -101,7 +101,7 @@ func (d *Descriptors) Exhausted() bool {
 	}
 
 	at := d.refusedAt.Load()
-	return at != nil && time.Since(*at) < openPatience
+	return at != nil && time.Since(*at) < openTimeout
 }
 
 // crowded reports whether files use all the descriptors that connections leave to them.
@@ -112,8 +112,8 @@ func (d *Descriptors) crowded() bool {
 }
 
 // opening calls open, which needs a descriptor. If the process has none left, it closes
-// that of an idle file, or waits, for at most patience.
-func (d *Descriptors) opening(patience time.Duration, open func() error) error {
+// that of an idle file, or waits, for at most maxWait.
+func (d *Descriptors) opening(maxWait time.Duration, open func() error) error {
 	var waited time.Duration
 	delays := backoff.New(time.Millisecond, 100*time.Millisecond)
 	for {
@@ -127,7 +127,7 @@ func (d *Descriptors) opening(patience time.Duration, open func() error) error {
 		}
 
 		d.refusedAt.Store(new(time.Now()))
-		if waited >= patience {
+		if waited >= maxWait {
 			return fmt.Errorf("%w: %w", err, ErrNoDescriptor)
 		}
 		time.Sleep(pause)

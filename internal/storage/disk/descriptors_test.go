@@ -217,7 +217,7 @@ func TestAnOpenWithoutADescriptorWaitsAndThenSaysWhy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDescriptors(20)
 		tries := 0
-		err := d.opening(openPatience, func() error {
+		err := d.opening(openTimeout, func() error {
 			if tries++; tries < 4 {
 				return &os.PathError{Op: "open", Path: "f", Err: syscall.EMFILE}
 			}
@@ -226,7 +226,7 @@ func TestAnOpenWithoutADescriptorWaitsAndThenSaysWhy(t *testing.T) {
 		if err != nil || tries != 4 {
 			t.Errorf("%v after %d tries", err, tries)
 		}
-		err = d.opening(openPatience, func() error { return syscall.ENFILE })
+		err = d.opening(openTimeout, func() error { return syscall.ENFILE })
 		if !errors.Is(err, ErrNoDescriptor) || !errors.Is(err, syscall.ENFILE) {
 			t.Error(err)
 		}

@@ -55,7 +55,7 @@ func nameOf(name string) string {
 func (d *Descriptors) openFile(name string, flag int) (File, error) {
 	f := &osFile{d: d, name: nameOf(name)}
 	f.path = f.name
-	if err := f.open(openPatience, flag); err != nil {
+	if err := f.open(openTimeout, flag); err != nil {
 		return nil, err
 	}
 	d.track(f)
@@ -64,10 +64,10 @@ func (d *Descriptors) openFile(name string, flag int) (File, error) {
 }
 
 // open opens the file, for the first time or again.
-func (f *osFile) open(patience time.Duration, flag int) error {
+func (f *osFile) open(maxWait time.Duration, flag int) error {
 	for f.d.crowded() && f.d.release() {
 	}
-	return f.d.opening(patience, func() error {
+	return f.d.opening(maxWait, func() error {
 		file, err := os.OpenFile(f.path, os.O_RDWR|flag, 0o600)
 		if err != nil {
 			return err

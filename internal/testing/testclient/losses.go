@@ -16,7 +16,7 @@ var acceptCommand = regexp.MustCompile(`klamm job accept ([0-9a-f]+)`)
 func Stops(t testing.TB, cl *kgo.Client) []loss.Stop {
 	t.Helper()
 
-	stops, err := loss.NewLedger().Stops(t.Context(), cl)
+	stops, err := loss.NewStopLog().Stops(t.Context(), cl)
 	if err != nil {
 		t.Fatal(err)
 	}

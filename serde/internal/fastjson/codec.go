@@ -32,7 +32,7 @@ func For(t reflect.Type) *Codec {
 }
 
 func newCodec(t reflect.Type) *Codec {
-	encoding, decoding := &survey{}, &survey{decodes: true}
+	encoding, decoding := &comparison{}, &comparison{decodes: true}
 	c := &Codec{encodesFast: encoding.isPlain(t), decodesFast: decoding.isPlain(t)}
 	c.sliceKeys = decoding.sliceKeys
 	return c

@@ -33,7 +33,7 @@ func (t *Task) mayLead() bool {
 
 // checkLead pauses a task that is far ahead of a writer in another thread, for as long as that one works on a backlog.
 func (p *Poller) checkLead(now int64, t *Task, tasks []*Task) {
-	patience := leadTime + 2*p.backlogInterval
+	maxWait := leadTime + 2*p.backlogInterval
 	t.lead.pausedBy = ""
 
 	behind := false
@@ -47,8 +47,8 @@ func (p *Poller) checkLead(now int64, t *Task, tasks []*Task) {
 		}
 		behind = true
 
-		far := t.lead.records > maxLeadRecords && now-t.lead.at > patience
-		working := w.slowest.unread > maxLeadRecords/10 && now-p.moved[s.topic] < patience
+		far := t.lead.records > maxLeadRecords && now-t.lead.at > maxWait
+		working := w.slowest.unread > maxLeadRecords/10 && now-p.moved[s.topic] < maxWait
 		if far && working {
 			t.lead.pausedBy = w.slowest.String()
 		}

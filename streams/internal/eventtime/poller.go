@@ -133,7 +133,7 @@ func (t *Task) AssumeCurrent(now func() int64) {
 // come or gone since the tasks were created.
 func (p *Poller) End(now int64, tasks []*Task, current *Plan, snapshot *Snapshot) {
 	p.running = false
-	s := &survey{Snapshot: snapshot, plan: p.plan.withWritersOf(current), found: map[string]*writers{}}
+	s := &evaluation{Snapshot: snapshot, plan: p.plan.withWritersOf(current), found: map[string]*writers{}}
 
 	latest := map[string]*writers{}
 	for topic, r := range p.plan.rules {
@@ -183,7 +183,7 @@ func (p *Poller) note(now int64, latest map[string]*writers, snapshot *Snapshot)
 }
 
 // followProbes finds the latest probe that has reached each table, and drops those that have reached all.
-func (p *Poller) followProbes(s *survey) {
+func (p *Poller) followProbes(s *evaluation) {
 	done := p.last.poll
 	for topic, r := range p.plan.rules {
 		if !r.awaited {

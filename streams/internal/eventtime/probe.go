@@ -33,8 +33,8 @@ func (p *probe) completion(in *Input) completion {
 	return completion{p.moment, p.passed[in.Topic], seen}
 }
 
-// follow reports whether all that the probe has caused in a topic is below the ends of a survey, apart from held records.
-func (p *probe) follow(s *survey, topic string) (held int64, passed bool) {
+// follow reports whether all that the probe has caused in a topic is below the ends of an evaluation, apart from held records.
+func (p *probe) follow(s *evaluation, topic string) (held int64, passed bool) {
 	if held, passed = p.passed[topic]; passed {
 		return held, true
 	}
@@ -57,7 +57,7 @@ func (p *probe) follow(s *survey, topic string) (held int64, passed bool) {
 	return held, passed
 }
 
-func (p *probe) need(s *survey, f Feeder) (n need, known bool) {
+func (p *probe) need(s *evaluation, f Feeder) (n need, known bool) {
 	if n, known = p.needs[f]; known {
 		return n, true
 	}
@@ -71,7 +71,7 @@ func (p *probe) need(s *survey, f Feeder) (n need, known bool) {
 }
 
 // hasProcessed reports whether a feeder has committed its input up to some ends. A log may have been truncated since.
-func (s *survey) hasProcessed(f Feeder, ends []int64) bool {
+func (s *evaluation) hasProcessed(f Feeder, ends []int64) bool {
 	present := s.Topics[f.Topic].Ends
 	for partition, end := range ends[:min(len(ends), len(present))] {
 		offset := s.Groups[f.Application].Offsets[Partition{f.Topic, int32(partition)}]

@@ -30,15 +30,15 @@ import (
 const (
 	firstRetry = 50 * time.Millisecond
 	lastRetry  = 2 * time.Second
-	// patience is how long a partition may fail before it counts as waiting. An election takes less.
-	patience = 10 * time.Second
+	// troubleDelay is how long a partition may fail before it counts as waiting. An election takes less.
+	troubleDelay = 10 * time.Second
 	// transferTimeout limits a request with records.
 	transferTimeout = 30 * time.Second
 )
 
 // Options configure a Copier.
 type Options struct {
-	Ledger mirrors.Ledger
+	Handle mirrors.Handle
 	// From has the originals, and To the copies. The copier opens its own connections for records.
 	From, To *client.Client
 	// Reversed says that To is the mirror's source, whose id SourceCluster is.
@@ -109,7 +109,7 @@ func (c *Copier) Waiting() map[mirrors.PartitionID]error {
 
 	waiting := map[mirrors.PartitionID]error{}
 	for id, p := range c.partitions {
-		if t := p.trouble.Load(); t != nil && time.Since(t.since) > patience {
+		if t := p.trouble.Load(); t != nil && time.Since(t.since) > troubleDelay {
 			waiting[id] = t.cause
 		}
 	}
@@ -209,7 +209,7 @@ func (c *Copier) storeStops(ctx context.Context, partitions []*partition) {
 }
 
 // stopEdit returns the edit that stores a stop, which was decided on the basis of some epochs. A replaced leader can answer a read
-// of the ledger with an old state, and only a write is checked against the current one. If that has other epochs, the edit
+// of the stored state with an old state, and only a write is checked against the current one. If that has other epochs, the edit
 // changes nothing, so the partition is located again.
 func stopEdit(cause string, basis []mirrors.Epoch) func(*mirrors.Partition) {
 	return func(r *mirrors.Partition) {

@@ -44,7 +44,7 @@ type contents struct {
 	gap         int64           // the first missing offset, or -1
 }
 
-// prepare returns the loads of a response that was asked for at a time. What they need in the ledger is stored by then.
+// prepare returns the loads of a response that was asked for at a time. What they need in the stored state is stored by then.
 func (l *lane) prepare(ctx context.Context, answers []answer, at time.Time) (loads []*load) {
 	l.confirmEnds(ctx, answers)
 	l.checkWoken(ctx, answers)

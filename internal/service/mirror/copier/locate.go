@@ -69,7 +69,7 @@ func (c *Copier) locate(ctx context.Context, partitions []*partition, ready func
 	}
 
 	l.findCopyBounds(ctx)
-	l.readLedger(ctx) // after the ends, so that it has the epochs and shifts of everything before them
+	l.readStored(ctx) // after the ends, so that it has the epochs and shifts of everything before them
 	starts := l.checkBounds(ctx)
 	l.checkEpochs(ctx, starts)
 	l.findCutOff(ctx, starts)
@@ -166,11 +166,11 @@ func (l *locator) findCopyBounds(ctx context.Context) {
 	}
 }
 
-func (l *locator) readLedger(ctx context.Context) {
+func (l *locator) readStored(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, layout.Timeout)
 	defer cancel()
 
-	err := l.Ledger.Read(ctx, func(m *mirrors.Stored) {
+	err := l.Handle.Read(ctx, func(m *mirrors.Stored) {
 		status := m.Status()
 		for _, p := range l.pending() {
 			p.fail(p.load(m, status))
@@ -181,7 +181,7 @@ func (l *locator) readLedger(ctx context.Context) {
 	}
 }
 
-// load sets what follows from the copy's end and the ledger.
+// load sets what follows from the copy's end and the stored state.
 func (p *partition) load(m *mirrors.Stored, status *mirrors.Status) error {
 	if p.outdated(m) {
 		return errOutdated
@@ -213,7 +213,7 @@ func (p *partition) load(m *mirrors.Stored, status *mirrors.Status) error {
 	return nil
 }
 
-// storedComplete returns the latest time of which the ledger says that everything from before it is copied.
+// storedComplete returns the latest time of which the stored state says that everything from before it is copied.
 func (p *partition) storedComplete(status *mirrors.Status) time.Time {
 	complete := p.topic.Since
 	if complete.IsZero() {

@@ -40,7 +40,7 @@ func TestOnlyALaterLeaderReplacesAStoredEpoch(t *testing.T) {
 	}
 }
 
-func TestAStopThatWasDecidedOnAnOldLedgerIsNotStored(t *testing.T) {
+func TestAStopThatWasDecidedOnOldRecordsIsNotStored(t *testing.T) {
 	epochs := []mirrors.Epoch{{Epoch: 1, Offset: 36}, {Epoch: 2, Offset: 42}}
 	stored := mirrors.Partition{Epochs: epochs}
 

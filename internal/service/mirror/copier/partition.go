@@ -138,7 +138,7 @@ func (c *Copier) store(ctx context.Context, changes []change) error {
 
 	stored := make([]mirrors.Partition, len(changes))
 	refused := map[*partition]error{}
-	err := c.Ledger.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
+	err := c.Handle.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
 		clear(refused)
 		for i, ch := range changes {
 			id := ch.partition.id

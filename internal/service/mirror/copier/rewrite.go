@@ -55,7 +55,7 @@ func (l *lane) rewrite(ctx context.Context, load *load, a answer, next int64) (*
 	}
 	w.shifts.Reach(next)
 
-	// A shift that an earlier attempt has stored may lie within these records, so the ledger is compared in any case.
+	// A shift that an earlier attempt has stored may lie within these records, so the stored state is compared in any case.
 	p.end, p.position = w.shifts.End(), next
 	return w.shifts, nil
 }

@@ -79,7 +79,7 @@ func (l *lane) appendOf(load *load, p part) produce.Append {
 		return a
 	}
 
-	a.Mirror = &mirroring.Append{Mirror: l.Ledger.Name, End: p.end, Start: load.start}
+	a.Mirror = &mirroring.Append{Mirror: l.Handle.Name, End: p.end, Start: load.start}
 	if l.Standby {
 		a.Mirror.Epoch = int32(load.partition.topic.Round)
 	}

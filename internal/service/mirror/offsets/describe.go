@@ -25,7 +25,7 @@ func (m *Mover) Describe(translate Translate, held Held) (groups []mirrors.Group
 	}
 
 	var records map[string]*mirrors.Group
-	m.Ledger.View(func(stored *mirrors.Stored) { records = maps.Clone(stored.Groups) })
+	m.Handle.View(func(stored *mirrors.Stored) { records = maps.Clone(stored.Groups) })
 	maps.DeleteFunc(m.failures, func(name string, _ error) bool { return r.types[name] == "" })
 
 	for _, name := range slices.Sorted(maps.Keys(r.types)) {

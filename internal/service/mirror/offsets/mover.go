@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// recordsPerWrite keeps a write to the ledger below its limit.
+	// recordsPerWrite keeps a write to the stored state below its limit.
 	recordsPerWrite = 200
 	// groupsPerStep is how many groups Apply looks at, records and commits before it goes on. If it runs out of time, the next
 	// call then has less to do.
@@ -45,7 +45,7 @@ type Translate func(id mirrors.PartitionID, offset int64, toHome bool) (int64, e
 
 // Mover copies the offsets of one mirror's groups. One goroutine may use it.
 type Mover struct {
-	Ledger       mirrors.Ledger
+	Handle       mirrors.Handle
 	Definition   *mirrors.Definition
 	Source, Home *client.Client
 	// AsOf has for each group the time of the latest reading whose offsets are copied. The caller may fill it before the first
@@ -217,7 +217,7 @@ func (l listing) kind() string {
 
 // records returns the current records of the groups.
 func (m *Mover) records(ctx context.Context) (records map[string]*mirrors.Group, err error) {
-	err = m.Ledger.Read(ctx, func(stored *mirrors.Stored) { records = maps.Clone(stored.Groups) })
+	err = m.Handle.Read(ctx, func(stored *mirrors.Stored) { records = maps.Clone(stored.Groups) })
 	return records, err
 }
 
@@ -243,7 +243,7 @@ func (m *Mover) noteMoves(ctx context.Context, r, previous *Reading, records map
 func (m *Mover) replace(ctx context.Context, r *Reading, old, next map[string]*mirrors.Group) (raced map[string]bool, err error) {
 	raced = map[string]bool{}
 	for names := range slices.Chunk(slices.Collect(maps.Keys(next)), recordsPerWrite) {
-		err := m.Ledger.Update(ctx, func(stored *mirrors.Stored) (records []statelog.Record) {
+		err := m.Handle.Update(ctx, func(stored *mirrors.Stored) (records []statelog.Record) {
 			outdated := r.outdated(stored)
 			for _, name := range names {
 				if raced[name] = outdated || stored.Groups[name] != old[name]; !raced[name] {
@@ -469,7 +469,7 @@ func (a *applying) step(ctx context.Context, cl *client.Client, r *Reading, name
 // would have no reading applied.
 func (a *applying) withNewTopics(r *Reading) *Reading {
 	extended := &Reading{number: r.number, at: r.at, topics: map[string]*mirrors.Topic{}}
-	a.Ledger.View(func(stored *mirrors.Stored) { maps.Copy(extended.topics, stored.Topics) })
+	a.Handle.View(func(stored *mirrors.Stored) { maps.Copy(extended.topics, stored.Topics) })
 	maps.Copy(extended.topics, r.topics)
 	return extended
 }

@@ -17,7 +17,7 @@ func (r *Reconciler) becomeStandby(ctx context.Context) {
 	for {
 		round, cancel := context.WithTimeout(ctx, pollTimeout)
 		if r.mayBecomeStandby(round) {
-			_ = r.Ledger.Update(round, r.convert) // the next round tries again
+			_ = r.Handle.Update(round, r.convert) // the next round tries again
 		}
 		cancel()
 
@@ -30,7 +30,7 @@ func (r *Reconciler) becomeStandby(ctx context.Context) {
 func (r *Reconciler) mayBecomeStandby(ctx context.Context) bool {
 	// A mirror that is paused, as after a restore, must not touch its source.
 	var paused bool
-	r.Ledger.View(func(m *mirrors.Stored) { paused = m.Mirror.Paused })
+	r.Handle.View(func(m *mirrors.Stored) { paused = m.Mirror.Paused })
 	if paused {
 		return false
 	}
@@ -45,7 +45,7 @@ func (r *Reconciler) mayBecomeStandby(ctx context.Context) bool {
 		return false // the poll reports that
 	}
 
-	link := setup.Link{Name: r.Ledger.Name, From: source, To: r.Home}
+	link := setup.Link{Name: r.Handle.Name, From: source, To: r.Home}
 	if isKlamm, _ := link.HasKlammSource(ctx); !isKlamm {
 		return false
 	}

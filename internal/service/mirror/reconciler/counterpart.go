@@ -36,11 +36,11 @@ func (c *counterpart) close() {
 
 // hasTakeovers reports whether the source has begun a failover that this reconciler has not adopted.
 func (r *Reconciler) hasTakeovers() bool {
-	return r.counterpart.store != nil && r.counterpart.store.HasTakeovers(r.Ledger)
+	return r.counterpart.store != nil && r.counterpart.store.HasTakeovers(r.Handle)
 }
 
 func (r *Reconciler) wantedCounterpart() (c mirrors.Counterpart) {
-	r.Ledger.View(func(m *mirrors.Stored) { c = mirrors.CounterpartOf(m, r.counterpart.home) })
+	r.Handle.View(func(m *mirrors.Stored) { c = mirrors.CounterpartOf(m, r.counterpart.home) })
 	return c
 }
 
@@ -121,7 +121,7 @@ func (r *Reconciler) takeovers(ctx context.Context) (map[string]*mirrors.Topic, 
 		return nil, nil
 	}
 
-	taken, err := r.counterpart.store.Takeovers(ctx, r.Ledger)
+	taken, err := r.counterpart.store.Takeovers(ctx, r.Handle)
 	return taken, r.unlessRefused(err)
 }
 
@@ -146,7 +146,7 @@ func (r *Reconciler) updateCounterpart(ctx context.Context) {
 		return
 	}
 
-	wanted, err := c.store.PutCounterpart(ctx, r.Ledger, func(m *mirrors.Stored) mirrors.Counterpart {
+	wanted, err := c.store.PutCounterpart(ctx, r.Handle, func(m *mirrors.Stored) mirrors.Counterpart {
 		return mirrors.CounterpartOf(m, c.home)
 	})
 	if errors.Is(err, mirrors.ErrGone) {
@@ -191,7 +191,7 @@ func (r *Reconciler) unlessRefused(err error) error {
 
 func (r *Reconciler) cannotTakeOver(why, try string) *mirrors.Note {
 	what := "if this cluster is lost, the source cannot fail over: " + why
-	return &mirrors.Note{Kind: "mirror", Name: r.Ledger.Name, What: what, Try: try}
+	return &mirrors.Note{Kind: "mirror", Name: r.Handle.Name, What: what, Try: try}
 }
 
 // counterpartNotes says why the source could not fail over now.

@@ -32,9 +32,10 @@ type cutTaker struct {
 	reversed bool
 	from, to *client.Client
 	source   *cutsource.Source
-	// ledger is that of the cluster that has the copies. store is nil unless that is the source.
-	ledger mirrors.Ledger
-	store  *mirrors.Store
+	// atCopies has the mirror's records in the cluster that has the copies. It is Handle unless the topics are reversed.
+	// store is nil unless that cluster is the source.
+	atCopies mirrors.Handle
+	store    *mirrors.Store
 
 	// topics are those that flow in this direction, and others the rest of the mirror's.
 	topics, others map[string]*mirrors.Topic
@@ -102,10 +103,10 @@ func (r *Reconciler) newCutTaker(ctx context.Context, reversed bool) (*cutTaker,
 		return nil, err
 	}
 
-	c := &cutTaker{Reconciler: r, reversed: reversed, from: source, to: r.Home, ledger: r.Ledger, marked: map[string]copyID{}}
+	c := &cutTaker{Reconciler: r, reversed: reversed, from: source, to: r.Home, atCopies: r.Handle, marked: map[string]copyID{}}
 	if reversed {
 		c.from, c.to = r.Home, source
-		c.store, c.ledger = mirrors.OpenLedger(source, r.Ledger)
+		c.store, c.atCopies = mirrors.OpenHandle(source, r.Handle)
 	}
 
 	c.source = &cutsource.Source{Client: c.from, Includes: c.includes, IncludesGroup: r.Definition.CopiesGroup, Codecs: r.Codecs}
@@ -125,7 +126,7 @@ func (c *cutTaker) includes(topic string) bool {
 
 // storedCut returns the head of the common cut, or zero if a failover could not use that.
 func (c *cutTaker) storedCut() (cut mirrors.CommonCut) {
-	c.ledger.View(func(m *mirrors.Stored) {
+	c.atCopies.View(func(m *mirrors.Stored) {
 		if m.HasCutFor(c.topics) {
 			cut = *m.CommonCut
 		}
@@ -283,7 +284,7 @@ func (c *cutTaker) originalID(t *mirrors.Topic) mirrors.TopicID {
 
 // unlessStopped returns a reason to wait, or gives the cut up if a topic will not be copied any further.
 func (c *cutTaker) unlessStopped(name string, waiting error) error {
-	c.Ledger.View(func(m *mirrors.Stored) {
+	c.Handle.View(func(m *mirrors.Stored) {
 		if m.Stopped()[name] {
 			waiting = fmt.Errorf("the cut has topic %s, which has stopped, so %w", name, errOutdated)
 		}
@@ -295,13 +296,13 @@ func (c *cutTaker) unlessStopped(name string, waiting error) error {
 //
 // An original may compact or trim a record below the cut because of one above it, before the copy gets there. Truncating to the
 // cut would then lose both. A copier stores that it has met such a gap before it appends the records after it. So once the
-// copies reach the cut, a reading of the ledger has every gap below it.
+// copies reach the cut, a reading of the stored state has every gap below it.
 func (c *cutTaker) checkWhole(ctx context.Context, ids []mirrors.PartitionID, starts layout.Answers[int64]) (err error) {
 	if err := starts.FirstError(); err != nil {
 		return err
 	}
 
-	readErr := c.Ledger.Read(ctx, func(m *mirrors.Stored) {
+	readErr := c.Handle.Read(ctx, func(m *mirrors.Stored) {
 		stopped := m.Stopped()
 		for _, id := range ids {
 			if c.isLeftOut(id.Topic) {

@@ -31,10 +31,10 @@ func (r *Reconciler) cutNotes(status *mirrors.Status, topics map[string]*mirrors
 	report := r.cutReport.Load()
 	if err := report.waitingOrNil(); !r.Definition.Standby && err != nil {
 		what := "its copies are not compacted or trimmed until it has stopped being a standby: " + failure.Text(err)
-		return []mirrors.Note{{Kind: "mirror", Name: r.Ledger.Name, What: what, Problem: true}}
+		return []mirrors.Note{{Kind: "mirror", Name: r.Handle.Name, What: what, Problem: true}}
 	}
 	if f := r.notStandby.Load(); f != nil && onlyCopies(topics) {
-		return []mirrors.Note{{Kind: mirrors.KindStandby, Name: r.Ledger.Name, What: f.What, Try: f.Try}}
+		return []mirrors.Note{{Kind: mirrors.KindStandby, Name: r.Handle.Name, What: f.What, Try: f.Try}}
 	}
 	if _, flows := direction(topics); !r.Definition.Standby || !flows {
 		return nil
@@ -61,7 +61,7 @@ func (r *Reconciler) cutNotes(status *mirrors.Status, topics map[string]*mirrors
 
 	return []mirrors.Note{{
 		Kind:    "mirror",
-		Name:    r.Ledger.Name,
+		Name:    r.Handle.Name,
 		What:    "the standby has no recent cut: " + failure.Text(report.waiting),
 		Try:     failure.From(report.waiting).Try,
 		Problem: status.Cut.Overdue && !report.cut.At.IsZero(), // a first copy may take days
@@ -76,5 +76,5 @@ func (r *Reconciler) partialCutNotes(cut mirrors.CommonCut) []mirrors.Note {
 
 	what := "groups without transactions keep older offsets, because the standby's cut lacks records of " +
 		humanize.Pick(len(cut.Lacks), "topic ", "topics ") + humanize.List(cut.Lacks)
-	return []mirrors.Note{{Kind: "mirror", Name: r.Ledger.Name, What: what}}
+	return []mirrors.Note{{Kind: "mirror", Name: r.Handle.Name, What: what}}
 }

@@ -14,19 +14,19 @@ import (
 	"github.com/klamm/klamm/internal/foundation/backoff"
 )
 
-// maxCutBytes is how much of a cut one transaction stores. It is half of what the ledger accepts.
+// maxCutBytes is how much of a cut one transaction stores. It is half of what the stored state accepts.
 const maxCutBytes = 8 << 20
 
 // noteStandby stores an empty common cut in the home, unless it has one. That record says that topics may have a standby's keys,
 // so it comes before them.
 func (r *Reconciler) noteStandby(ctx context.Context) error {
 	var noted bool
-	r.Ledger.View(func(m *mirrors.Stored) { noted = m.CommonCut != nil })
+	r.Handle.View(func(m *mirrors.Stored) { noted = m.CommonCut != nil })
 	if noted {
 		return nil
 	}
 
-	return r.Ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
+	return r.Handle.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
 		if m.CommonCut != nil {
 			return nil
 		}
@@ -39,7 +39,7 @@ func (r *Reconciler) noteStandby(ctx context.Context) error {
 func (c *cutTaker) storeCut(ctx context.Context) error {
 	for stored := false; !stored; {
 		var refusal error
-		err := c.ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
+		err := c.atCopies.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
 			if refusal = c.mayReplace(m); refusal != nil {
 				return nil
 			}
@@ -65,9 +65,9 @@ func (c *cutTaker) storeCut(ctx context.Context) error {
 // reserveEnds stores the ends of the pending cut if there is no common cut, and reports whether the floors may rise to them.
 //
 // Another instance may be about to store an earlier cut, to which no failover could return once the floors have passed it.
-// With these ends in the ledger, mayReplace refuses that cut. They are no cut themselves, because the head stays empty.
+// With these ends in the stored state, mayReplace refuses that cut. They are no cut themselves, because the head stays empty.
 func (c *cutTaker) reserveEnds(ctx context.Context) (reserved bool) {
-	err := c.ledger.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
+	err := c.atCopies.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
 		reserved = false
 		if !m.HasCut() && c.mayReplace(m) == nil {
 			records, reserved = limitBytes(c.topicDifferences(m), maxCutBytes)
@@ -77,7 +77,7 @@ func (c *cutTaker) reserveEnds(ctx context.Context) (reserved bool) {
 	return reserved && err == nil
 }
 
-// mayReplace returns an error unless the pending cut may replace the one in a ledger.
+// mayReplace returns an error unless the pending cut may replace the one in a stored state.
 //
 // A failover reads the common cut in several steps, and again after a crash, so that must stay from its command on. The floors
 // follow the stored cut, and never move back. So an instance that was frozen must not store a cut that is before a newer one.
@@ -120,11 +120,11 @@ func (c *cutTaker) mayReplace(m *mirrors.Stored) error {
 	return nil
 }
 
-// differingTopic returns a topic whose record in a ledger disagrees with the one from which the pending cut was taken.
+// differingTopic returns a topic whose record in a stored state disagrees with the one from which the pending cut was taken.
 //
-// The ledger may be ahead, and a counterpart may also be behind the home. It may lack the end of a failover, or a late topic,
-// whose original need not exist any more. lateTopics finds that topic only once both have arrived, and only if the cut to which
-// the others have returned is still stored.
+// The stored state may be ahead, and a counterpart may also be behind the home. It may lack the end of a failover, or a late
+// topic, whose original need not exist any more. lateTopics finds that topic only once both have arrived, and only if the
+// cut to which the others have returned is still stored.
 func (c *cutTaker) differingTopic(m *mirrors.Stored) (name string, differs bool) {
 	flowsIn := func(name string, round int) bool {
 		t := m.Topics[name]
@@ -151,8 +151,8 @@ func (c *cutTaker) differingTopic(m *mirrors.Stored) (name string, differs bool)
 
 // claimCut keeps a counterpart's cut from being replaced while the home fails some of its topics over. An instance that has not
 // noticed the command has these topics in its pending cut. One that has noticed it takes no cut.
-func claimCut(ctx context.Context, ledger mirrors.Ledger, topics map[string]*mirrors.Topic) error {
-	return ledger.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
+func claimCut(ctx context.Context, handle mirrors.Handle, topics map[string]*mirrors.Topic) error {
+	return handle.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
 		for name, t := range topics {
 			if cut := m.CutTopics[name]; cut != nil && cut.Round == t.Round && !cut.Claimed {
 				claimed := *cut
@@ -213,7 +213,7 @@ func limitBytes(records []statelog.Record, bytes int) (first []statelog.Record, 
 func (r *Reconciler) leaveStandby(ctx context.Context) {
 	for {
 		var wasStandby bool
-		r.Ledger.View(func(m *mirrors.Stored) { wasStandby = m.CommonCut != nil })
+		r.Handle.View(func(m *mirrors.Stored) { wasStandby = m.CommonCut != nil })
 		if !wasStandby {
 			return
 		}
@@ -234,7 +234,7 @@ func (r *Reconciler) leaveStandby(ctx context.Context) {
 func (r *Reconciler) removeCuts(ctx context.Context) error {
 	topics, _ := r.topics()
 	names := slices.Sorted(maps.Keys(topics))
-	if err := removeCut(ctx, r.Ledger, r.Home, names); err != nil {
+	if err := removeCut(ctx, r.Handle, r.Home, names); err != nil {
 		return err
 	}
 
@@ -245,19 +245,19 @@ func (r *Reconciler) removeCuts(ctx context.Context) error {
 			return err
 		}
 
-		store, ledger := mirrors.OpenLedger(source, r.Ledger)
+		store, handle := mirrors.OpenHandle(source, r.Handle)
 		defer store.Close()
 
-		if err := removeCut(ctx, ledger, source, names); err != nil {
+		if err := removeCut(ctx, handle, source, names); err != nil {
 			return err
 		}
 	}
 
-	return r.Ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record { return []statelog.Record{m.PutCommonCut(nil)} })
+	return r.Handle.Update(ctx, func(m *mirrors.Stored) []statelog.Record { return []statelog.Record{m.PutCommonCut(nil)} })
 }
 
-func removeCut(ctx context.Context, ledger mirrors.Ledger, cl *client.Client, topics []string) error {
-	err := ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
+func removeCut(ctx context.Context, handle mirrors.Handle, cl *client.Client, topics []string) error {
+	err := handle.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
 		records := []statelog.Record{m.PutCommonCut(&mirrors.CommonCut{})}
 		for name := range m.CutTopics {
 			records = append(records, m.PutCutTopic(name, nil))

@@ -27,7 +27,7 @@ const (
 
 // RunFailovers makes copies writable without a request to their originals, until ctx ends. It is a part of Run.
 func (r *Reconciler) RunFailovers(ctx context.Context) {
-	machine := handover.New(r.Ledger.Name, r.isStandby())
+	machine := handover.New(r.Handle.Name, r.isStandby())
 	for backoff.Sleep(ctx, tick) {
 		r.includeLateTopics(ctx)
 		topics, _ := r.topics()
@@ -54,7 +54,7 @@ func (r *Reconciler) failOver(ctx context.Context, machine *handover.Machine) (w
 
 	var topics map[string]*mirrors.Topic
 	observed := map[string]handover.Observation{}
-	r.Ledger.View(func(m *mirrors.Stored) {
+	r.Handle.View(func(m *mirrors.Stored) {
 		topics = maps.Clone(m.Topics)
 		stopped := m.Stopped()
 		for _, name := range where(topics, in(mirrors.FailingOver)) {
@@ -110,7 +110,7 @@ func (e *executor) readCopies(ctx context.Context, a handover.Action) error {
 
 // original returns the offset in the original that the end of a copy stands for.
 func (r *Reconciler) original(id mirrors.PartitionID, end int64) int64 {
-	r.Ledger.View(func(m *mirrors.Stored) {
+	r.Handle.View(func(m *mirrors.Stored) {
 		if t := m.Topics[id.Topic]; t != nil && t.Producer != nil && end >= 0 {
 			end, _ = shift.Of(m, id).Original(end)
 		}

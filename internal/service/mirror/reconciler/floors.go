@@ -28,7 +28,7 @@ func (c *cutTaker) sendFloors(ctx context.Context, copies *layout.Layout) {
 
 		cut := c.pending.Topics[id.Topic]
 		appends[id] = layout.Append{Append: mirroring.Append{
-			Mirror:   c.Ledger.Name,
+			Mirror:   c.Handle.Name,
 			End:      mirroring.AnyEnd,
 			Start:    cut.Starts[id.Index],
 			Floor:    cut.Ends[id.Index],

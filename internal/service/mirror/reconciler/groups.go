@@ -51,7 +51,7 @@ func (c *groupCheckpoint) groupsOf(classes map[string]string) *offsets.Reading {
 // readGroups returns nil if it cannot read the groups.
 func (r *Reconciler) readGroups(ctx context.Context, v *clusterView) *offsets.Reading {
 	if r.mover == nil {
-		r.mover = &offsets.Mover{Ledger: r.Ledger, Definition: r.Definition, Source: v.source.Client, Home: r.Home}
+		r.mover = &offsets.Mover{Handle: r.Handle, Definition: r.Definition, Source: v.source.Client, Home: r.Home}
 		r.mover.AsOf = map[string]time.Time{}
 		for _, g := range r.reported.Groups {
 			r.mover.AsOf[g.Name] = cmp.Or(g.AsOf, r.groupsReadAt)
@@ -77,35 +77,35 @@ func (r *Reconciler) readGroups(ctx context.Context, v *clusterView) *offsets.Re
 // copied any.
 func (r *Reconciler) moveGroups(ctx context.Context, v *clusterView, groups *offsets.Reading) (copied bool) {
 	for _, toHome := range []bool{true, false} {
-		cuts := r.pending[toHome]
+		checkpoints := r.pending[toHome]
 		if groups != nil {
-			cuts = slices.Insert(cuts, 0, r.newCut(ctx, v, groups, toHome))
+			checkpoints = slices.Insert(checkpoints, 0, r.newCheckpoint(ctx, v, groups, toHome))
 		}
 
 		done := map[string]string{}
-		for i, cut := range cuts {
-			maps.DeleteFunc(cut.held, func(class, _ string) bool { _, ok := done[class]; return ok })
+		for i, checkpoint := range checkpoints {
+			maps.DeleteFunc(checkpoint.held, func(class, _ string) bool { _, ok := done[class]; return ok })
 			if groups == nil || i > 0 {
-				cut.dropOutdated(v)
+				checkpoint.dropOutdated(v)
 			}
 
-			if ready := r.takeReady(cut, v, toHome); len(ready) > 0 {
-				r.apply(ctx, cut.groupsOf(ready), v.translator(cut.ends), toHome)
+			if ready := r.takeReady(checkpoint, v, toHome); len(ready) > 0 {
+				r.apply(ctx, checkpoint.groupsOf(ready), v.translator(checkpoint.ends), toHome)
 				maps.Copy(done, ready)
 				copied = true
 			}
 		}
 
 		delete(r.pending, toHome)
-		if cuts = keepOldest(cuts); len(cuts) > 0 {
-			r.pending[toHome] = cuts
+		if checkpoints = keepOldest(checkpoints); len(checkpoints) > 0 {
+			r.pending[toHome] = checkpoints
 		}
 	}
 	return copied
 }
 
-func (r *Reconciler) newCut(ctx context.Context, v *clusterView, groups *offsets.Reading, toHome bool) *groupCheckpoint {
-	cut := &groupCheckpoint{
+func (r *Reconciler) newCheckpoint(ctx context.Context, v *clusterView, groups *offsets.Reading, toHome bool) *groupCheckpoint {
+	checkpoint := &groupCheckpoint{
 		groups:       groups,
 		topics:       maps.Clone(v.topics),
 		ends:         v.ends,
@@ -113,26 +113,26 @@ func (r *Reconciler) newCut(ctx context.Context, v *clusterView, groups *offsets
 		held:         map[string]string{otherGroups: ""},
 	}
 
-	for group := range cut.dependencies {
-		cut.held[group] = ""
+	for group := range checkpoint.dependencies {
+		checkpoint.held[group] = ""
 	}
-	return cut
+	return checkpoint
 }
 
-// keepOldest leaves each class only in the oldest cut that has it, and returns the cuts that are still needed. Under load, the
-// newest cut is never complete, so the oldest has to be kept until it is.
-func keepOldest(cuts []*groupCheckpoint) []*groupCheckpoint {
+// keepOldest leaves each class only in the oldest checkpoint that has it, and returns the checkpoints that are still needed.
+// Under load, the newest checkpoint is never complete, so the oldest has to be kept until it is.
+func keepOldest(checkpoints []*groupCheckpoint) []*groupCheckpoint {
 	older := map[string]string{}
-	for _, cut := range slices.Backward(cuts) {
-		maps.DeleteFunc(cut.held, func(class, _ string) bool { _, ok := older[class]; return ok })
-		maps.Copy(older, cut.held)
+	for _, checkpoint := range slices.Backward(checkpoints) {
+		maps.DeleteFunc(checkpoint.held, func(class, _ string) bool { _, ok := older[class]; return ok })
+		maps.Copy(older, checkpoint.held)
 	}
 
-	cuts = slices.DeleteFunc(cuts, func(cut *groupCheckpoint) bool { return len(cut.held) == 0 })
-	for _, cut := range cuts {
-		cut.groups = cut.groupsOf(cut.held) // so all cuts together have each group once
+	checkpoints = slices.DeleteFunc(checkpoints, func(checkpoint *groupCheckpoint) bool { return len(checkpoint.held) == 0 })
+	for _, checkpoint := range checkpoints {
+		checkpoint.groups = checkpoint.groupsOf(checkpoint.held) // so all checkpoints together have each group once
 	}
-	return cuts
+	return checkpoints
 }
 
 // retryPending copies the offsets that wait, if their records are copied by now. It reports whether it has copied any.
@@ -146,8 +146,8 @@ func (r *Reconciler) retryPending(ctx context.Context) bool {
 	return r.moveGroups(ctx, v, nil)
 }
 
-// dropOutdated drops the classes for which a cut can no longer become complete. After a step, what they wait for may never be
-// copied.
+// dropOutdated drops the classes for which a checkpoint can no longer become complete. After a step, what they wait for may
+// never be copied.
 func (c *groupCheckpoint) dropOutdated(v *clusterView) {
 	var changed []string
 	for name, t := range c.topics {
@@ -166,34 +166,34 @@ func (c *groupCheckpoint) dropOutdated(v *clusterView) {
 	maps.DeleteFunc(c.held, func(class, _ string) bool { return c.dependencies[class].firstOf(changed) != "" })
 }
 
-// takeReady removes and returns the classes of a cut that wait for nothing, and notes what the others wait for.
-func (r *Reconciler) takeReady(cut *groupCheckpoint, v *clusterView, toHome bool) (ready map[string]string) {
-	if len(cut.held) == 0 {
+// takeReady removes and returns the classes of a checkpoint that wait for nothing, and notes what the others wait for.
+func (r *Reconciler) takeReady(checkpoint *groupCheckpoint, v *clusterView, toHome bool) (ready map[string]string) {
+	if len(checkpoint.held) == 0 {
 		return nil
 	}
 
-	reasons := r.incomplete(cut, v, toHome)
+	reasons := r.incomplete(checkpoint, v, toHome)
 	topics := slices.Sorted(maps.Keys(reasons))
 
 	ready = map[string]string{}
-	for class := range cut.held {
-		if topic := cut.dependencies[class].firstOf(topics); topic != "" {
-			cut.held[class] = reasons[topic]
+	for class := range checkpoint.held {
+		if topic := checkpoint.dependencies[class].firstOf(topics); topic != "" {
+			checkpoint.held[class] = reasons[topic]
 		} else {
 			ready[class] = ""
-			delete(cut.held, class)
+			delete(checkpoint.held, class)
 		}
 	}
 	return ready
 }
 
-// incomplete returns the topics that are not copied and committed up to a cut, each with the reason that a group shows.
-func (r *Reconciler) incomplete(cut *groupCheckpoint, v *clusterView, toHome bool) map[string]string {
+// incomplete returns the topics that are not copied and committed up to a checkpoint, each with the reason that a group shows.
+func (r *Reconciler) incomplete(checkpoint *groupCheckpoint, v *clusterView, toHome bool) map[string]string {
 	var stopped map[string]bool
-	r.Ledger.View(func(m *mirrors.Stored) { stopped = m.Stopped() })
+	r.Handle.View(func(m *mirrors.Stored) { stopped = m.Stopped() })
 
 	reasons := map[string]string{}
-	for name, t := range cut.topics {
+	for name, t := range checkpoint.topics {
 		if !t.Flows() || t.Reversed == toHome || v.topics[name] == nil {
 			continue
 		}
@@ -206,7 +206,7 @@ func (r *Reconciler) incomplete(cut *groupCheckpoint, v *clusterView, toHome boo
 		case len(ids) == 0:
 			reasons[name] = "its offsets wait for topic " + name + ", which cannot be described"
 		default:
-			if reason := cut.waitsFor(v, ids); reason != "" {
+			if reason := checkpoint.waitsFor(v, ids); reason != "" {
 				reasons[name] = reason
 			}
 		}
@@ -214,7 +214,7 @@ func (r *Reconciler) incomplete(cut *groupCheckpoint, v *clusterView, toHome boo
 	return reasons
 }
 
-// waitsFor says which of some partitions is not copied and committed up to a cut, or returns "".
+// waitsFor says which of some partitions is not copied and committed up to a checkpoint, or returns "".
 func (c *groupCheckpoint) waitsFor(v *clusterView, ids []mirrors.PartitionID) string {
 	for _, id := range ids {
 		end, asked := c.ends[id]
@@ -233,8 +233,8 @@ func (c *groupCheckpoint) waitsFor(v *clusterView, ids []mirrors.PartitionID) st
 
 // heldBy returns what the offsets of a group wait for, or "".
 func (r *Reconciler) heldBy(group string, toHome bool) string {
-	for _, cut := range r.pending[toHome] {
-		if reason := cut.held[cut.classOf(group)]; reason != "" {
+	for _, checkpoint := range r.pending[toHome] {
+		if reason := checkpoint.held[checkpoint.classOf(group)]; reason != "" {
 			return reason
 		}
 	}
@@ -290,15 +290,15 @@ func (v *clusterView) toCopy(id mirrors.PartitionID, offset int64, ends layout.A
 // toOriginal is for a group that has read the copy, and is to continue in the original.
 func (v *clusterView) toOriginal(id mirrors.PartitionID, offset int64) (int64, error) {
 	var stopped bool
-	v.ledger.View(func(m *mirrors.Stored) { stopped = m.Topics[id.Topic] != nil && m.Partition(id).Stop != "" })
+	v.handle.View(func(m *mirrors.Stored) { stopped = m.Topics[id.Topic] != nil && m.Partition(id).Stop != "" })
 
-	cut := v.topics[id.Topic].Cut
-	if stopped || cut != nil && (cut.Diverged || int(id.Index) >= len(cut.Copy) || cut.Copy[id.Index] < 0) {
+	checkpoint := v.topics[id.Topic].Cut
+	if stopped || checkpoint != nil && (checkpoint.Diverged || int(id.Index) >= len(checkpoint.Copy) || checkpoint.Copy[id.Index] < 0) {
 		return 0, offsets.ErrStays
 	}
 
-	if cut != nil {
-		offset = min(offset, cut.Copy[id.Index])
+	if checkpoint != nil {
+		offset = min(offset, checkpoint.Copy[id.Index])
 	}
 	return v.shifted(id, offset, false)
 }

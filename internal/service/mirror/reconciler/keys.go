@@ -91,7 +91,7 @@ func (r *Reconciler) correctKeysOf(ctx context.Context, v *clusterView, in *layo
 			}
 			return r.lock(ctx, in.Client, topic.Name, other.id.String())
 		}
-	case !wanted && owner == r.Ledger.Name && paired:
+	case !wanted && owner == r.Handle.Name && paired:
 		correct = func() error { return r.unlock(ctx, in.Client, []string{topic.Name}) }
 	default:
 		return
@@ -136,7 +136,7 @@ func standbyRemovals() []settings.Change {
 // lock turns a topic into a mirror topic. sourceID is the id of its new original.
 func (r *Reconciler) lock(ctx context.Context, cl *client.Client, name, sourceID string) error {
 	changes := []settings.Change{
-		{Key: mirroring.KeyName, Value: &r.Ledger.Name},
+		{Key: mirroring.KeyName, Value: &r.Handle.Name},
 		{Key: mirroring.KeySourceIDs, Op: kmsg.IncrementalAlterConfigOpAppend, Value: &sourceID},
 	}
 	if r.Definition.Standby { // from now on, its cleaner leaves the way back open

@@ -52,8 +52,8 @@ func (r *Reconciler) includeLateTopics(ctx context.Context) {
 	}
 
 	var due bool
-	r.Ledger.View(func(m *mirrors.Stored) { due = len(begin(m)) > 0 })
+	r.Handle.View(func(m *mirrors.Stored) { due = len(begin(m)) > 0 })
 	if due {
-		_ = r.Ledger.Update(ctx, begin) // the next tick tries again
+		_ = r.Handle.Update(ctx, begin) // the next tick tries again
 	}
 }

@@ -39,7 +39,7 @@ func (r *Reconciler) recordOrphans(ctx context.Context) {
 
 	records := map[string]*mirrors.Topic{}
 	for _, t := range described {
-		if t.Mirror == r.Ledger.Name && len(t.SourceIDs) > 0 && isEmpty(ctx, home, t.Name) {
+		if t.Mirror == r.Handle.Name && len(t.SourceIDs) > 0 && isEmpty(ctx, home, t.Name) {
 			original := t.SourceIDs[len(t.SourceIDs)-1]
 			records[t.Name] = &mirrors.Topic{Phase: mirrors.Copying, SourceID: original, HomeID: home.Topics[t.Name].ID}
 		}
@@ -58,7 +58,7 @@ func isEmpty(ctx context.Context, l *layout.Layout, name string) bool {
 // direction since they were found. They are then new topics of the cluster that has the clients.
 func (r *Reconciler) releaseOrphans(ctx context.Context, cl *client.Client, records map[string]*mirrors.Topic) {
 	var orphans []string
-	err := r.Ledger.Read(ctx, func(m *mirrors.Stored) {
+	err := r.Handle.Read(ctx, func(m *mirrors.Stored) {
 		for name, t := range records {
 			if m.Topics[name] == nil && !r.mayJoin(m, t) {
 				orphans = append(orphans, name)

@@ -15,11 +15,11 @@ import (
 // its copy sooner.
 const maxWholeAge = 30 * time.Second
 
-// lag says why a cut cannot wait for a topic.
-type lag int
+// holdUp says why a cut cannot wait for a topic.
+type holdUp int
 
 const (
-	noCopy lag = iota + 1
+	noCopy holdUp = iota + 1
 	inFirstCopy
 	// hasStopped may be so for only some partitions.
 	hasStopped
@@ -29,14 +29,18 @@ const (
 
 // leaveOutLagging takes the topics out of the pending cut that would hold it up for long, unless transactions involve them.
 //
-// One such topic would otherwise keep the standby at an old cut, so that a failover would set aside all transactions since. With
-// transactions, the cut must wait: it would have them in half, or have results of records that the standby lacks. Without any,
-// the topic can only hold the results of groups that commit outside transactions. Nobody knows which groups those are, so all of
-// them keep the offsets of the last whole cut; see keepOlderOffsets.
+// One such topic would otherwise keep the standby at an old cut, and a failover would set aside all transactions since. For
+// example, the pending cut has orders at 100 and invoices at 80, but the copy of invoices has stopped at 50:
+//
+//   - If a transaction wrote orders 99 and invoices 79, a cut with invoices at 50 would have half of it. If one read invoices 79
+//     and wrote orders 99, the standby would have a result without its input. In both cases the cut must wait.
+//   - Without transactions, a group may have read orders up to 100 and written invoices 50 to 79. With its offset of 100, it would
+//     never write those again after a failover. Nothing says which groups write to invoices, so all groups without transactions
+//     keep the offsets of the last whole cut, and repeat work instead; see groupsToStore.
 func (c *cutTaker) leaveOutLagging(ctx context.Context) error {
 	var stored mirrors.CommonCut
 	storedEnds := map[string][]int64{}
-	c.ledger.View(func(m *mirrors.Stored) {
+	c.atCopies.View(func(m *mirrors.Stored) {
 		if m.CommonCut != nil {
 			stored = *m.CommonCut
 		}
@@ -96,9 +100,9 @@ func (c *cutTaker) isLeftOut(name string) bool {
 }
 
 // findLagging returns the topics of the pending cut that are not left out yet, and whose copies will not reach it soon.
-func (c *cutTaker) findLagging() map[string]lag {
-	lagging := map[string]lag{}
-	c.Ledger.View(func(m *mirrors.Stored) {
+func (c *cutTaker) findLagging() map[string]holdUp {
+	lagging := map[string]holdUp{}
+	c.Handle.View(func(m *mirrors.Stored) {
 		stopped := m.Stopped()
 		for name, cut := range c.pending.Topics {
 			switch t := c.topics[name]; {
@@ -161,7 +165,7 @@ func (c *cutTaker) transactionsInvolve(ctx context.Context, names []string) (boo
 }
 
 // copiedPart returns what a cut has of a lagging topic whose copy has some ends. stored are its ends in the common cut.
-func copiedPart(cut cutsource.Topic, why lag, ends, stored []int64) cutsource.Topic {
+func copiedPart(cut cutsource.Topic, why holdUp, ends, stored []int64) cutsource.Topic {
 	// A copy that has stopped keeps its old records, whatever the original deletes.
 	part := cutsource.Topic{Starts: make([]int64, len(ends)), Ends: ends}
 	if why == inFirstCopy {

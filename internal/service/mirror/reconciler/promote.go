@@ -35,7 +35,7 @@ func (e *executor) verify(ctx context.Context, a handover.Action) error {
 	reversed := e.topics[a.Topics[0]].Reversed
 	link := e.view.link(reversed, true)
 	positions := copier.Verify(ctx, copier.Options{
-		Ledger:        e.Ledger,
+		Handle:        e.Handle,
 		From:          link.From,
 		To:            link.To,
 		Reversed:      reversed,

@@ -45,7 +45,7 @@ const (
 
 // Options configure a Reconciler.
 type Options struct {
-	Ledger     mirrors.Ledger
+	Handle     mirrors.Handle
 	Definition *mirrors.Definition
 	// SourceCluster is the id that the source must have.
 	SourceCluster string
@@ -80,8 +80,8 @@ type Reconciler struct {
 
 	// The rest belongs to the goroutine that polls.
 	mover         *offsets.Mover
-	pending       map[bool][]*groupCheckpoint // by whether the offsets go to the home, the newest first
-	jobs          map[bool]*knownJobs         // by whether they run in the source
+	pending       map[bool][]*groupCheckpoint // by whether the originals are in the source; the newest first
+	jobs          map[bool]*knownJobs         // of the cluster with the originals, by the same key
 	missing       missing
 	groupsReadAt  time.Time
 	latest        *clusterView
@@ -109,7 +109,7 @@ func New(o Options) *Reconciler {
 		jobs:           map[bool]*knownJobs{true: {}, false: {}},
 		failing:        failingSince{},
 		refused:        map[string]refusal{},
-		steps:          handover.New(o.Ledger.Name, o.Definition != nil && o.Definition.Standby),
+		steps:          handover.New(o.Handle.Name, o.Definition != nil && o.Definition.Standby),
 		waiting:        map[string]string{},
 		late:           map[string]int64{},
 		marks:          map[mirrors.PartitionID]*progress{},
@@ -212,7 +212,7 @@ func (r *Reconciler) poll(ctx context.Context) error {
 
 // topics returns the records of the topics, and whether the mirror is paused.
 func (r *Reconciler) topics() (topics map[string]*mirrors.Topic, paused bool) {
-	r.Ledger.View(func(m *mirrors.Stored) { topics, paused = maps.Clone(m.Topics), m.Mirror.Paused })
+	r.Handle.View(func(m *mirrors.Stored) { topics, paused = maps.Clone(m.Topics), m.Mirror.Paused })
 	return topics, paused
 }
 
@@ -224,7 +224,7 @@ func (r *Reconciler) replace(ctx context.Context, old, next map[string]*mirrors.
 	}
 
 	var raced bool
-	err := r.Ledger.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
+	err := r.Handle.Update(ctx, func(m *mirrors.Stored) (records []statelog.Record) {
 		for name, t := range next {
 			raced = m.Topics[name] != old[name] || old[name] == nil && t != nil && !r.mayJoin(m, t)
 			if raced {
@@ -245,8 +245,8 @@ func (r *Reconciler) replace(ctx context.Context, old, next map[string]*mirrors.
 		return false
 	}
 
-	// The ledger has decoded its own copies. A command may have changed one since, so only an equal one counts.
-	r.Ledger.View(func(m *mirrors.Stored) {
+	// The stored state has decoded its own copies. A command may have changed one since, so only an equal one counts.
+	r.Handle.View(func(m *mirrors.Stored) {
 		for name, t := range next {
 			switch stored := m.Topics[name]; {
 			case t == nil:
@@ -283,7 +283,7 @@ func (r *Reconciler) mayJoin(m *mirrors.Stored, t *mirrors.Topic) bool {
 // topic depend on its record, so this comes just before each.
 func (r *Reconciler) confirm(ctx context.Context, old map[string]*mirrors.Topic, names ...string) error {
 	var changed bool
-	err := r.Ledger.Read(ctx, func(m *mirrors.Stored) {
+	err := r.Handle.Read(ctx, func(m *mirrors.Stored) {
 		changed = slices.ContainsFunc(names, func(name string) bool { return m.Topics[name] != old[name] })
 	})
 	if changed {

@@ -49,7 +49,7 @@ func (r *Reconciler) resyncOne(ctx context.Context, v *clusterView, name string)
 
 	if err := original.Topics[name].Err; original.Topics[name].Missing() {
 		return refusedError{"the original does not exist, so the copy was kept",
-			fmt.Sprintf("klamm mirror failover %s %s", r.Ledger.Name, name)}
+			fmt.Sprintf("klamm mirror failover %s %s", r.Handle.Name, name)}
 	} else if err != nil {
 		return fmt.Errorf("the original cannot be described: %w", err)
 	}

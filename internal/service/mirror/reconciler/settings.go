@@ -67,7 +67,7 @@ func (r *Reconciler) syncCluster(ctx context.Context, v *clusterView) []mirrors.
 	}
 
 	remember := func(entries []acl.Entry) error {
-		return r.Ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
+		return r.Handle.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
 			return []statelog.Record{m.PutACLs(&mirrors.ACLs{Created: entries})}
 		})
 	}
@@ -84,7 +84,7 @@ func (r *Reconciler) compareWayBack(ctx context.Context, v *clusterView) setup.W
 }
 
 func (r *Reconciler) createdACLs() (created []acl.Entry) {
-	r.Ledger.View(func(m *mirrors.Stored) {
+	r.Handle.View(func(m *mirrors.Stored) {
 		if m.ACLs != nil {
 			created = m.ACLs.Created
 		}

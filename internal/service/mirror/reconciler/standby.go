@@ -30,15 +30,15 @@ func (e *executor) readCut(ctx context.Context, a handover.Action) error {
 		}
 	}
 	if !e.attempt.ChangesSource() {
-		return e.Ledger.Read(ctx, read)
+		return e.Handle.Read(ctx, read)
 	}
 
-	store, ledger := mirrors.OpenLedger(e.cl, e.Ledger)
+	store, handle := mirrors.OpenHandle(e.cl, e.Handle)
 	defer store.Close()
 
-	err := claimCut(ctx, ledger, wanted)
+	err := claimCut(ctx, handle, wanted)
 	if err == nil {
-		err = ledger.Read(ctx, read)
+		err = handle.Read(ctx, read)
 	}
 	if errors.Is(err, mirrors.ErrGone) { // without a counterpart, the source has no cut
 		return nil
@@ -67,7 +67,7 @@ func (e *executor) nextEpoch(name string) int32 { return int32(e.topics[name].Ro
 
 // fencedTopics returns the topics of an action that still exist. Nobody can miss the records of one that is gone.
 func (e *executor) fencedTopics(a handover.Action) rewind.Topics {
-	topics := rewind.Topics{Layout: e.fenced, Mirror: e.Ledger.Name, Epochs: map[string]int32{}}
+	topics := rewind.Topics{Layout: e.fenced, Mirror: e.Handle.Name, Epochs: map[string]int32{}}
 	for _, name := range a.Topics {
 		if !e.fenced.Topics[name].Missing() {
 			topics.Epochs[name] = e.nextEpoch(name)
@@ -156,7 +156,7 @@ func (e *executor) setGroups(ctx context.Context, a handover.Action) error {
 // home, so in a failover to the source, a status that says so is from before the reversal.
 func (e *executor) groupsToReturn() (groups map[string]*mirrors.CutGroup, moved []string) {
 	groups = maps.Clone(e.attempt.Results.Cut.Groups)
-	e.Ledger.View(func(m *mirrors.Stored) {
+	e.Handle.View(func(m *mirrors.Stored) {
 		for name, g := range m.Groups {
 			if groups[name] == nil && len(g.Sent) > 0 {
 				groups[name] = &mirrors.CutGroup{}

@@ -30,7 +30,7 @@ func (r *Reconciler) compareStarts(ctx context.Context, v *clusterView) (notes [
 
 		v.lacking[name] = what
 		if r.failing.persists("start "+name, what != "") {
-			try := fmt.Sprintf("klamm mirror resync %s %s", r.Ledger.Name, name)
+			try := fmt.Sprintf("klamm mirror resync %s %s", r.Handle.Name, name)
 			notes = append(notes, mirrors.Note{Kind: "topic", Name: name, What: what, Try: try, Problem: true})
 		}
 	}

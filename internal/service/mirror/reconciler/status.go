@@ -28,7 +28,7 @@ type progress struct {
 // loadStatus takes over what the previous reconciler has reported.
 func (r *Reconciler) loadStatus() {
 	r.reported = &mirrors.Status{}
-	r.Ledger.View(func(m *mirrors.Stored) {
+	r.Handle.View(func(m *mirrors.Stored) {
 		if status := m.Status(); status != nil {
 			r.reported = status
 		}
@@ -65,7 +65,7 @@ func (r *Reconciler) report(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, layout.Timeout)
 	defer cancel()
 
-	err := r.Ledger.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
+	err := r.Handle.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
 		records := []statelog.Record{m.PutStatus(status)}
 		for instance := range m.Waits {
 			if index, err := strconv.Atoi(instance); err != nil || index >= r.Instances {
@@ -121,7 +121,7 @@ func (r *Reconciler) problem(topics map[string]*mirrors.Topic) *mirrors.Note {
 		return nil
 	}
 
-	note := &mirrors.Note{Kind: "mirror", Name: r.Ledger.Name, What: failure.Text(r.failure), Try: failure.From(r.failure).Try}
+	note := &mirrors.Note{Kind: "mirror", Name: r.Handle.Name, What: failure.Text(r.failure), Try: failure.From(r.failure).Try}
 	if !errors.Is(r.failure, errHome) {
 		note.Try = mirrors.SourceRemedy(r.failure)
 	}
@@ -228,7 +228,7 @@ func (r *Reconciler) lateWrites(topics map[string]*mirrors.Topic) (notes []mirro
 			note.What = fmt.Sprintf("the old topic has %s beyond what was copied before the failover", count)
 		}
 		if cut.Failover && r.Definition.Standby {
-			note.Try = "klamm mirror reverse " + r.Ledger.Name + " moves them to a side topic"
+			note.Try = "klamm mirror reverse " + r.Handle.Name + " moves them to a side topic"
 		}
 		notes = append(notes, note)
 	}

@@ -46,7 +46,7 @@ func (v *clusterView) observe(ctx context.Context, names []string) map[string]ha
 	}
 
 	var stopped map[string]bool
-	v.ledger.View(func(m *mirrors.Stored) { stopped = m.Stopped() })
+	v.handle.View(func(m *mirrors.Stored) { stopped = m.Stopped() })
 	stable := v.offsets(ctx, v.partitions(names...), false, layout.Stable)
 
 	observed := map[string]handover.Observation{}
@@ -110,7 +110,7 @@ func (e *executor) perform(ctx context.Context, a handover.Action) error {
 		defer cancel()
 	}
 
-	// No request changes a key only if the topic's record is still the same, so the ledger is read just before.
+	// No request changes a key only if the topic's record is still the same, so the stored state is read just before.
 	switch a.Verb {
 	case handover.Lock, handover.Unlock, handover.Flag, handover.Unflag, handover.Fence:
 		if err := e.confirm(ctx, e.topics, a.Topics...); err != nil {

@@ -20,7 +20,7 @@ var errHome = errors.New("cannot describe this cluster")
 
 // clusterView is what one poll has found in both clusters.
 type clusterView struct {
-	ledger       mirrors.Ledger
+	handle       mirrors.Handle
 	definition   *mirrors.Definition
 	topics       map[string]*mirrors.Topic
 	paused       bool
@@ -44,8 +44,8 @@ func (r *Reconciler) describe(ctx context.Context) (v *clusterView, err error) {
 		return nil, err
 	}
 
-	v = &clusterView{ledger: r.Ledger, definition: r.Definition}
-	err = r.Ledger.Read(ctx, func(m *mirrors.Stored) { v.topics, v.paused = maps.Clone(m.Topics), m.Mirror.Paused })
+	v = &clusterView{handle: r.Handle, definition: r.Definition}
+	err = r.Handle.Read(ctx, func(m *mirrors.Stored) { v.topics, v.paused = maps.Clone(m.Topics), m.Mirror.Paused })
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errHome, err)
 	}
@@ -58,7 +58,7 @@ func (r *Reconciler) describe(ctx context.Context) (v *clusterView, err error) {
 		return nil, &failure.Error{
 			Code: failure.CodeConfig,
 			What: fmt.Sprintf("the source's address leads to cluster %s instead of %s", v.source.Cluster, r.SourceCluster),
-			Try:  "correct bootstrap.servers; or, if the source was restored or replaced, klamm mirror failover " + r.Ledger.Name,
+			Try:  "correct bootstrap.servers; or, if the source was restored or replaced, klamm mirror failover " + r.Handle.Name,
 		}
 	}
 
@@ -163,7 +163,7 @@ func (v *clusterView) readCopies(ctx context.Context) {
 	}
 
 	// The shifts come after the ends, so that they cover them.
-	err := v.ledger.Log.Sync(ctx)
+	err := v.handle.Log.Sync(ctx)
 	for _, id := range rewritten {
 		answer := v.copied[id]
 		if shifts, ok := v.shifts(id); ok && err == nil && answer.Err == nil {
@@ -177,7 +177,7 @@ func (v *clusterView) readCopies(ctx context.Context) {
 
 // shifts returns the shifts of a partition that is rewritten, unless its round has ended.
 func (v *clusterView) shifts(id mirrors.PartitionID) (shifts shift.Map, ok bool) {
-	v.ledger.View(func(m *mirrors.Stored) {
+	v.handle.View(func(m *mirrors.Stored) {
 		if t := m.Topics[id.Topic]; t != nil && t.Round == v.topics[id.Topic].Round {
 			shifts, ok = shift.Of(m, id), true
 		}
@@ -189,7 +189,7 @@ func (v *clusterView) shifts(id mirrors.PartitionID) (shifts shift.Map, ok bool)
 func (v *clusterView) link(reversed, keeps bool) setup.Link {
 	from, to := v.clusters(reversed)
 	return setup.Link{
-		Name:       v.ledger.Name,
+		Name:       v.handle.Name,
 		From:       from.Client,
 		To:         to.Client,
 		Definition: v.definition,

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// perRecord is how many shifts a record of the ledger holds.
+	// perRecord is how many shifts a record of the stored state holds.
 	perRecord = 256
 	// keptRecords limits the records before the copy's end, so a group can be about 16,000 transactions behind.
 	keptRecords = 64
@@ -97,7 +97,7 @@ func (r *Run) Add(original int64) {
 // Reach notes that the original has nothing more to copy before an offset.
 func (r *Run) Reach(original int64) { r.pairs = add(r.pairs, Pair{r.end, original}) }
 
-// Records returns what stores a run in the ledger, and deletes the oldest shifts.
+// Records returns what stores a run in the stored state, and deletes the oldest shifts.
 func (r *Run) Records(m *mirrors.Stored, id mirrors.PartitionID) (records []statelog.Record) {
 	put, drop := Of(m, id).with(r)
 	for _, first := range drop {

@@ -9,8 +9,8 @@ import (
 	"github.com/klamm/klamm/internal/client/statelog"
 )
 
-// ledger is one partition's records, and a naive model of its copy.
-type ledger struct {
+// handle is one partition's records, and a naive model of its copy.
+type handle struct {
 	t     *testing.T
 	state *mirrors.State
 	id    mirrors.PartitionID
@@ -20,15 +20,15 @@ type ledger struct {
 
 const start, from = 100, 130
 
-func newLedger(t *testing.T) *ledger {
-	l := &ledger{t: t, state: mirrors.NewState(), id: mirrors.PartitionID{Topic: "t"}}
+func newHandle(t *testing.T) *handle {
+	l := &handle{t: t, state: mirrors.NewState(), id: mirrors.PartitionID{Topic: "t"}}
 	names := &mirrors.Stored{Name: "m"}
 	producer := &mirrors.Producer{Starts: []int64{start}, From: []int64{from}}
 	l.apply(names.PutMirror(&mirrors.Mirror{}), names.PutTopic("t", &mirrors.Topic{Round: 1, Producer: producer}))
 	return l
 }
 
-func (l *ledger) apply(records ...statelog.Record) {
+func (l *handle) apply(records ...statelog.Record) {
 	for _, r := range records {
 		if err := l.state.Apply(r.Key, r.Value); err != nil {
 			l.t.Fatal(err)
@@ -36,12 +36,12 @@ func (l *ledger) apply(records ...statelog.Record) {
 	}
 }
 
-func (l *ledger) shifts() Map { return Of(l.state.Mirror("m"), l.id) }
+func (l *handle) shifts() Map { return Of(l.state.Mirror("m"), l.id) }
 
-func (l *ledger) end() int64 { return start + int64(len(l.copied)) }
+func (l *handle) end() int64 { return start + int64(len(l.copied)) }
 
 // plan returns the run of an instance that continues at the copy's end, and the offsets of its records.
-func (l *ledger) plan(present func(int64) bool, offsets int64) (run *Run, records []int64) {
+func (l *handle) plan(present func(int64) bool, offsets int64) (run *Run, records []int64) {
 	position, known := l.shifts().Original(l.end())
 	if !known {
 		l.t.Fatalf("the end %d cannot be translated", l.end())
@@ -58,12 +58,12 @@ func (l *ledger) plan(present func(int64) bool, offsets int64) (run *Run, record
 	return run, records
 }
 
-func (l *ledger) store(run *Run) { l.apply(run.Records(l.state.Mirror("m"), l.id)...) }
+func (l *handle) store(run *Run) { l.apply(run.Records(l.state.Mirror("m"), l.id)...) }
 
 func TestShiftsAgreeWithTheCopyWhateverWasStoredInVain(t *testing.T) {
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		l := newLedger(t)
+		l := newHandle(t)
 
 		gone := map[int64]bool{}
 		for offset := range int64(20_000) {
@@ -113,7 +113,7 @@ func TestShiftsAgreeWithTheCopyWhateverWasStoredInVain(t *testing.T) {
 }
 
 func TestOldShiftsAreDeletedAndNeverGuessed(t *testing.T) {
-	l := newLedger(t)
+	l := newHandle(t)
 	for range 3 * keptRecords {
 		run, records := l.plan(func(offset int64) bool { return offset%2 == 0 }, 2*perRecord)
 		l.store(run)

@@ -76,7 +76,7 @@ func (j *job) clearStops(ctx context.Context) {
 // viewStops keeps the stops of a materialized view in line with its reports. One goroutine may use it.
 type viewStops struct {
 	*job
-	// hadLoss says that the last report had one. isClear says that the ledger has had no stop of the view since.
+	// hadLoss says that the last report had one. isClear says that the stop log has had no stop of the view since.
 	hadLoss, isClear bool
 }
 

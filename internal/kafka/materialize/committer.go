@@ -37,9 +37,9 @@ type head struct {
 	Result   resultHead `json:"result"`
 }
 
-// ledger commits the store. A checkpoint is a commit from which a run can continue. Any other commit has the values to go
+// committer commits the store. A checkpoint is a commit from which a run can continue. Any other commit has the values to go
 // back to the last checkpoint.
-type ledger struct {
+type committer struct {
 	Host
 	head
 
@@ -71,7 +71,7 @@ func recoverHostFailure(err *error) {
 }
 
 // load reads the head, and reports whether the store has one.
-func (l *ledger) load() (bool, error) {
+func (l *committer) load() (bool, error) {
 	stored := l.Get([]byte{headSpace})
 	if stored == nil {
 		return false, nil
@@ -89,7 +89,7 @@ func (l *ledger) load() (bool, error) {
 }
 
 // checkSize notices a changelog that has lost records.
-func (l *ledger) checkSize() error {
+func (l *committer) checkSize() error {
 	var size int64
 	l.scan([]byte{indexSpace}, []byte{programSpace + 1}, func(key, value []byte) bool {
 		size += int64(len(key) + len(value))
@@ -103,14 +103,14 @@ func (l *ledger) checkSize() error {
 }
 
 // checkpoint commits a store that agrees with the head and the positions.
-func (l *ledger) checkpoint() {
+func (l *committer) checkpoint() {
 	l.beginCheckpoint()
 	l.commit()
 	l.endCheckpoint()
 }
 
 // beginCheckpoint makes the next commit a checkpoint. endCheckpoint must follow that commit.
-func (l *ledger) beginCheckpoint() {
+func (l *committer) beginCheckpoint() {
 	l.offsets = l.describe()
 	l.block, l.blocks = nil, 0
 
@@ -122,7 +122,7 @@ func (l *ledger) beginCheckpoint() {
 }
 
 // endCheckpoint deletes the undo log.
-func (l *ledger) endCheckpoint() {
+func (l *committer) endCheckpoint() {
 	if l.isUnfinished {
 		l.isUnfinished = false
 		l.drain(undoSpace, l.commit, func(_, _ []byte) {})
@@ -130,13 +130,13 @@ func (l *ledger) endCheckpoint() {
 	}
 }
 
-func (l *ledger) commit() {
+func (l *committer) commit() {
 	must(l.Commit(l.offsets))
 	must(l.Wait(0, nil))
 }
 
 // replace sets a key that counts for the size of the state. before is its value so far, and nil means none.
-func (l *ledger) replace(key, before, after []byte) {
+func (l *committer) replace(key, before, after []byte) {
 	l.StateBytes += int64(len(after) - len(before))
 
 	switch {
@@ -153,7 +153,7 @@ func (l *ledger) replace(key, before, after []byte) {
 }
 
 // drain passes and deletes the keys of a space, and calls commit whenever that is due.
-func (l *ledger) drain(space byte, commit func(), each func(key, value []byte)) {
+func (l *committer) drain(space byte, commit func(), each func(key, value []byte)) {
 	l.scan([]byte{space}, []byte{space + 1}, func(key, value []byte) bool {
 		each(key[1:], value)
 		l.Set(key, nil)
@@ -187,19 +187,19 @@ func (p *page) entries(yield func(key, value []byte) bool) {
 }
 
 // scan is Store.Scan for a caller that uses the store meanwhile, and may commit. It must not change keys that are yet to come.
-func (l *ledger) scan(from, to []byte, each func(key, value []byte) bool) {
+func (l *committer) scan(from, to []byte, each func(key, value []byte) bool) {
 	read := func(fill func(key, value []byte) bool) { l.Scan(from, to, fill) }
 	l.scanPages(read, func(last []byte) { from = append(last, 0) }, each)
 }
 
 // scanBackward is scan in descending order.
-func (l *ledger) scanBackward(from, to []byte, each func(key, value []byte) bool) {
+func (l *committer) scanBackward(from, to []byte, each func(key, value []byte) bool) {
 	read := func(fill func(key, value []byte) bool) { l.ScanBackward(from, to, fill) }
 	l.scanPages(read, func(last []byte) { to = slices.Clone(last) }, each)
 }
 
 // scanPages calls read for one page at a time. Between two pages, narrow gets the last key so far.
-func (l *ledger) scanPages(read func(fill func(key, value []byte) bool), narrow func(last []byte), each func(key, value []byte) bool) {
+func (l *committer) scanPages(read func(fill func(key, value []byte) bool), narrow func(last []byte), each func(key, value []byte) bool) {
 	const firstEntries, mostEntries, mostBytes = 16, 1024, 256 << 10
 
 	p := new(page)

@@ -17,7 +17,7 @@ func TestACutLinkDelaysBytesAndLosesNone(t *testing.T) {
 	}
 	defer l.Close()
 	var d net.Dialer
-	c := &cuttable{file: filepath.Join(t.TempDir(), "cut"), dial: d.DialContext}
+	c := &splittable{file: filepath.Join(t.TempDir(), "cut"), dial: d.DialContext}
 	ctx, cancel := context.WithCancel(t.Context())
 	watched := make(chan struct{})
 	go func() { defer close(watched); c.watch(ctx) }()

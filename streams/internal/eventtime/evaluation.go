@@ -89,15 +89,15 @@ type writers struct {
 	work int64
 }
 
-// survey evaluates a snapshot.
-type survey struct {
+// evaluation evaluates a snapshot.
+type evaluation struct {
 	*Snapshot
 	plan  *Plan
 	found map[string]*writers
 }
 
 // of returns the state of a topic's writers.
-func (s *survey) of(topic string) *writers {
+func (s *evaluation) of(topic string) *writers {
 	if s.found[topic] != nil {
 		return s.found[topic]
 	}
@@ -113,7 +113,7 @@ func (s *survey) of(topic string) *writers {
 }
 
 // before returns the state of the writers of a feeder's own input, as far as it can be read.
-func (s *survey) before(f Feeder) *writers {
+func (s *evaluation) before(f Feeder) *writers {
 	w := s.of(f.Topic)
 	if s.Topics[f.Topic].Err == nil && errors.Is(w.err, ErrHidden) {
 		return &writers{drained: true, held: EndOfTime}
@@ -122,7 +122,7 @@ func (s *survey) before(f Feeder) *writers {
 }
 
 // add adds all partitions of a feeder.
-func (s *survey) add(w *writers, topic string, f Feeder) error {
+func (s *evaluation) add(w *writers, topic string, f Feeder) error {
 	before, group := s.before(f), s.Groups[f.Application]
 	if err := errors.Join(before.err, group.Err); err != nil {
 		return err

@@ -12,8 +12,8 @@ import (
 	"github.com/klamm/klamm/internal/protocol/balancing"
 )
 
-// journal tells operators what the balancer does, in the log and in metrics. It implements prometheus.Collector.
-type journal struct {
+// reporter tells operators what the balancer does, in the log and in metrics. It implements prometheus.Collector.
+type reporter struct {
 	log *slog.Logger
 
 	mu       sync.Mutex        // guards the fields below
@@ -23,12 +23,12 @@ type journal struct {
 	canceled int
 }
 
-func newJournal(log *slog.Logger) *journal {
-	return &journal{log: log, started: map[placement.Goal]int{}}
+func newReporter(log *slog.Logger) *reporter {
+	return &reporter{log: log, started: map[placement.Goal]int{}}
 }
 
 // noteRound logs and counts what a finished round has started and canceled.
-func (j *journal) noteRound(r *Round) {
+func (j *reporter) noteRound(r *Round) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 
@@ -49,7 +49,7 @@ func (j *journal) noteRound(r *Round) {
 }
 
 // publish replaces the status, and logs when a stall begins or ends.
-func (j *journal) publish(status *balancing.Status, took time.Duration) {
+func (j *reporter) publish(status *balancing.Status, took time.Duration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 
@@ -70,10 +70,10 @@ func metric(name, help string, labels ...string) *prometheus.Desc {
 }
 
 // Describe implements prometheus.Collector. It names no metric, because most nodes have none.
-func (j *journal) Describe(chan<- *prometheus.Desc) {}
+func (j *reporter) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector. Only the active controller has the gauges.
-func (j *journal) Collect(out chan<- prometheus.Metric) {
+func (j *reporter) Collect(out chan<- prometheus.Metric) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 
@@ -97,7 +97,7 @@ func (j *journal) Collect(out chan<- prometheus.Metric) {
 
 type gaugeFunc func(desc *prometheus.Desc, value float64, labels ...string)
 
-func (j *journal) collectState(gauge gaugeFunc) {
+func (j *reporter) collectState(gauge gaugeFunc) {
 	s := j.status
 	state := metric("klamm_balancer_state", "1 for the balancer's state: off, ready, moving or stalled.", "state")
 	for _, possible := range []balancing.State{balancing.Off, balancing.Ready, balancing.Moving, balancing.Stalled} {
@@ -128,7 +128,7 @@ func (j *journal) collectState(gauge gaugeFunc) {
 	}
 }
 
-func (j *journal) collectNodes(gauge gaugeFunc) {
+func (j *reporter) collectNodes(gauge gaugeFunc) {
 	load := metric("klamm_balancer_node_load", "A load of a node, as the balancer sees it.", "node", "load")
 	for _, n := range j.status.Nodes {
 		id := strconv.Itoa(int(n.ID))

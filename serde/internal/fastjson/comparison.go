@@ -12,8 +12,8 @@ import (
 	"github.com/goccy/go-json/jsontext"
 )
 
-// survey finds out whether both libraries treat a type alike, when they encode it or when they decode it.
-type survey struct {
+// comparison finds out whether both libraries treat a type alike, when they encode it or when they decode it.
+type comparison struct {
 	decodes bool
 	outer   []reflect.Type // the types that contain the current one
 
@@ -37,7 +37,7 @@ var hooks = []reflect.Type{
 }
 
 // isPlain reports whether a type consists only of parts on which the libraries agree.
-func (s *survey) isPlain(t reflect.Type) bool {
+func (s *comparison) isPlain(t reflect.Type) bool {
 	if t == reflect.TypeFor[time.Time]() {
 		return true
 	}
@@ -74,7 +74,7 @@ func hasHook(t reflect.Type) bool { return slices.ContainsFunc(hooks, reflect.Po
 func isInteger(t reflect.Type) bool { return t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64 }
 
 // hasPlainFields is isPlain for a struct. It adds the struct's field names to names, in lower case, to detect clashes.
-func (s *survey) hasPlainFields(t reflect.Type, names map[string]bool) bool {
+func (s *comparison) hasPlainFields(t reflect.Type, names map[string]bool) bool {
 	for f := range t.Fields() {
 		tag := f.Tag.Get("json")
 		if tag == "-" || !f.IsExported() && !f.Anonymous {

@@ -7,7 +7,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
-// Rebalance is one entry in a group's journal: from the first change until every member
+// Rebalance is one entry in a group's history: from the first change until every member
 // had its assignment.
 type Rebalance struct {
 	// Began is when it began, in ms since 1970, and Took how long it took in ms. Took is -1
@@ -33,16 +33,16 @@ type Seat struct {
 	Partitions int `json:"partitions"`
 }
 
-// Limits of a journal. It is soft state: it begins when a broker becomes the group's
+// Limits of a history. It is soft state: it begins when a broker becomes the group's
 // coordinator.
 const (
-	journalLimit = 20
+	historyLimit = 20
 	causeLimit   = 10
 	seatLimit    = 200
 )
 
-// journal has the last rebalances of a group.
-type journal struct {
+// rebalanceHistory has the last rebalances of a group.
+type rebalanceHistory struct {
 	done   []Rebalance // the oldest first
 	now    *Rebalance  // the one that is going on
 	epoch  int32       // after the last one
@@ -50,12 +50,12 @@ type journal struct {
 	causes []string    // for the next one
 }
 
-// History returns the decision to read a group's journal. The reply is a []Rebalance, the
+// History returns the decision to read a group's history. The reply is a []Rebalance, the
 // oldest first.
 func History(groupID string) Decision {
 	id := owned(groupID)
 	return read(func(r *run) {
-		j := r.m.journals[id]
+		j := r.m.histories[id]
 		if j == nil {
 			r.reply([]Rebalance{})
 			return
@@ -70,31 +70,31 @@ func History(groupID string) Decision {
 
 // because notes why the group is about to rebalance.
 func (r *run) because(id, format string, args ...any) {
-	j := r.m.journal(id)
+	j := r.m.rebalanceHistory(id)
 	if len(j.causes) < causeLimit {
 		j.causes = append(j.causes, fmt.Sprintf(format, args...))
 	}
 }
 
-func (m *Machine) journal(id string) *journal {
-	j := m.journals[id]
+func (m *Machine) rebalanceHistory(id string) *rebalanceHistory {
+	j := m.histories[id]
 	if j == nil {
-		j = new(journal)
-		m.journals[owned(id)] = j
+		j = new(rebalanceHistory)
+		m.histories[owned(id)] = j
 	}
 	return j
 }
 
-// keep brings the group's journal up to date after a decision that may have changed it.
+// keep brings the group's history up to date after a decision that may have changed it.
 func (r *run) keep(g anyGroup) {
 	id := g.common().id
 	status, epoch := g.status(), g.generationID()
 	settled := status == Stable || status == Empty
-	j := r.m.journals[id]
+	j := r.m.histories[id]
 	if j == nil && settled && g.size() == 0 {
 		return
 	}
-	j = r.m.journal(id)
+	j = r.m.rebalanceHistory(id)
 	if j.now == nil {
 		if settled && epoch == j.epoch {
 			j.causes = nil
@@ -111,14 +111,14 @@ func (r *run) keep(g anyGroup) {
 	}
 	j.epoch, j.seats = epoch, g.seats()
 	j.now.Took, j.now.After = r.nowMs()-j.now.Began, j.seats
-	if j.done = append(j.done, *j.now); len(j.done) > journalLimit {
+	if j.done = append(j.done, *j.now); len(j.done) > historyLimit {
 		j.done = slices.Delete(j.done, 0, 1)
 	}
 	j.now = nil
 }
 
-// open starts the journal of a group that was loaded.
-func (j *journal) open(g anyGroup) { j.epoch, j.seats = g.generationID(), g.seats() }
+// open starts the history of a group that was loaded.
+func (j *rebalanceHistory) open(g anyGroup) { j.epoch, j.seats = g.generationID(), g.seats() }
 
 func (g *foreign) generationID() int32 { return 0 }
 func (g *foreign) seats() []Seat       { return nil }
@@ -152,11 +152,11 @@ func (g *modern[M, A]) seats() []Seat {
 	return list
 }
 
-// forgetJournals removes the journals of groups that no longer exist.
-func (m *Machine) forgetJournals() {
-	for id := range m.journals {
+// forgetHistories removes the histories of groups that no longer exist.
+func (m *Machine) forgetHistories() {
+	for id := range m.histories {
 		if m.groups[id] == nil {
-			delete(m.journals, id)
+			delete(m.histories, id)
 		}
 	}
 }

@@ -20,17 +20,17 @@ const (
 	// writes, and the topic was created without retention.
 	maxAge = 24 * time.Hour
 
-	// maxSurveyBytes limits the latest records of all keys, and entryBytes is what each costs besides its key and value.
-	maxSurveyBytes = 64 << 20
-	entryBytes     = 256
+	// maxReadingBytes limits the latest records of all keys, and entryBytes is what each costs besides its key and value.
+	maxReadingBytes = 64 << 20
+	entryBytes      = 256
 )
 
-// survey is what the records of the topic add up to. It has no clock and does no I/O.
+// reading is what the records of the topic add up to. It has no clock and does no I/O.
 //
 // The clocks of the reader, the services and the brokers may all differ. So the reader's clock can only confirm that a
 // heartbeat is recent, and an instance is silent only if the broker's timestamps say so, or if the reader has waited for its
 // heartbeat in vain.
-type survey struct {
+type reading struct {
 	cluster string
 	runs    map[key]*run
 	bytes   int
@@ -54,12 +54,12 @@ type run struct {
 	watched bool
 }
 
-func newSurvey(cluster string) *survey {
-	return &survey{cluster: cluster, runs: map[key]*run{}}
+func newReading(cluster string) *reading {
+	return &reading{cluster: cluster, runs: map[key]*run{}}
 }
 
 // add applies a record. It fails if the topic has more than fits into memory.
-func (s *survey) add(record *kgo.Record) error {
+func (s *reading) add(record *kgo.Record) error {
 	s.advance(record)
 
 	k, ok := parseKey(record.Key)
@@ -90,14 +90,14 @@ func (s *survey) add(record *kgo.Record) error {
 		delete(s.runs, own)
 	}
 
-	if s.bytes > maxSurveyBytes {
-		return fmt.Errorf("it has more than %d MiB of reports; delete it, and the services create it again", maxSurveyBytes>>20)
+	if s.bytes > maxReadingBytes {
+		return fmt.Errorf("it has more than %d MiB of reports; delete it, and the services create it again", maxReadingBytes>>20)
 	}
 	return nil
 }
 
 // advance moves the topic's own clock.
-func (s *survey) advance(record *kgo.Record) {
+func (s *reading) advance(record *kgo.Record) {
 	if isFromBroker := record.Attrs.TimestampType() > 0; !isFromBroker {
 		return
 	}
@@ -109,7 +109,7 @@ func (s *survey) advance(record *kgo.Record) {
 }
 
 // inDoubt reports whether an instance may be alive although it has no recent heartbeat. Only waiting can tell.
-func (s *survey) inDoubt(now time.Time) bool {
+func (s *reading) inDoubt(now time.Time) bool {
 	return slices.ContainsFunc(s.heartbeats(), func(report Report) bool {
 		r := s.runs[report.key()]
 		return !s.isOvertaken(r) && !r.isRecent(now)
@@ -117,7 +117,7 @@ func (s *survey) inDoubt(now time.Time) bool {
 }
 
 // reports returns the instances that have not stopped. Those without a recent heartbeat are silent.
-func (s *survey) reports(now time.Time) (all []Report) {
+func (s *reading) reports(now time.Time) (all []Report) {
 	for _, report := range s.heartbeats() {
 		r := s.runs[report.key()]
 		report.Silent = s.isOvertaken(r) || !r.isRecent(now)
@@ -152,7 +152,7 @@ func (s *survey) reports(now time.Time) (all []Report) {
 
 // heartbeats returns the reports without their jobs. It leaves out the instances that have stopped, were started again, are
 // forgotten, or belong to the cluster from which somebody has copied the topic.
-func (s *survey) heartbeats() []Report {
+func (s *reading) heartbeats() []Report {
 	type place struct{ service, instance string }
 	lastStart := map[place]int64{}
 
@@ -180,7 +180,7 @@ func (s *survey) heartbeats() []Report {
 }
 
 // isOvertaken reports whether other instances have written for so long that this one is silent by the broker's clock.
-func (s *survey) isOvertaken(r *run) bool { return s.elapsed-r.elapsed > silentAfter }
+func (s *reading) isOvertaken(r *run) bool { return s.elapsed-r.elapsed > silentAfter }
 
 func (r *run) isRecent(now time.Time) bool {
 	age := now.Sub(r.written)

@@ -11,8 +11,8 @@ import (
 // ErrGone says that a mirror was deleted, or has records that this release cannot read.
 var ErrGone = errors.New("the mirror is gone")
 
-// Ledger is the service's access to the records of one mirror. It never touches a later mirror of the same name.
-type Ledger struct {
+// Handle is the service's access to the records of one mirror. It never touches a later mirror of the same name.
+type Handle struct {
 	// Log and State are those of NewLog.
 	Log   *statelog.Log
 	State *State
@@ -21,7 +21,7 @@ type Ledger struct {
 }
 
 // Read calls read with the current state, or returns ErrGone. Whatever changes a cluster must follow from it, or from Update.
-func (l Ledger) Read(ctx context.Context, read func(*Stored)) error {
+func (l Handle) Read(ctx context.Context, read func(*Stored)) error {
 	if err := l.Log.Sync(ctx); err != nil {
 		return fmt.Errorf("read topic %s: %w", StateTopic, err)
 	}
@@ -35,7 +35,7 @@ func (l Ledger) Read(ctx context.Context, read func(*Stored)) error {
 }
 
 // View calls read with what this instance has read so far, unless the mirror is gone. So a record that is missing proves nothing.
-func (l Ledger) View(read func(*Stored)) {
+func (l Handle) View(read func(*Stored)) {
 	l.Log.View(func() {
 		if m := l.find(); m != nil {
 			read(m)
@@ -44,7 +44,7 @@ func (l Ledger) View(read func(*Stored)) {
 }
 
 // Update writes the records that decide returns for the current state. It may call decide again.
-func (l Ledger) Update(ctx context.Context, decide func(*Stored) []statelog.Record) error {
+func (l Handle) Update(ctx context.Context, decide func(*Stored) []statelog.Record) error {
 	return l.Log.Update(ctx, func() ([]statelog.Record, error) {
 		m := l.find()
 		if m == nil {
@@ -54,7 +54,7 @@ func (l Ledger) Update(ctx context.Context, decide func(*Stored) []statelog.Reco
 	})
 }
 
-func (l Ledger) find() *Stored {
+func (l Handle) find() *Stored {
 	if m := l.State.Mirror(l.Name); m != nil && m.Mirror.ID == l.ID && !m.Unreadable() {
 		return m
 	}

@@ -8,9 +8,9 @@ import (
 	"github.com/klamm/klamm/internal/security/team"
 )
 
-// teamLedger is what teams use, as the brokers have reported it. It is soft state: a new controller begins without any, and the
-// brokers then report all sizes again. The zero value is empty.
-type teamLedger struct {
+// reportedUsage is what teams use, as the brokers have reported it. It is soft state: a new controller begins without any,
+// and the brokers then report all sizes again. The zero value is empty.
+type reportedUsage struct {
 	offset int64 // of the image that it was last pruned for
 	teams  map[string]*teamUse
 	sizes  map[partitionID]int64 // the bytes of the leader's log; also of deleted topics that can be restored
@@ -30,7 +30,7 @@ type teamUse struct {
 // run out of storage or have room again. The response is a *wire.ReportTeamsResponse.
 func reportTeams(req *wire.ReportTeamsRequest) Decision {
 	return func(img *metadata.Image, env *Env) ([]metadata.Record, wire.Message, error) {
-		ledger, brokers := env.Sessions.teams.current(img), img.NumActive()
+		counted, brokers := env.Sessions.teams.current(img), img.NumActive()
 		var recs []metadata.Record
 		resp := &wire.ReportTeamsResponse{}
 		for _, report := range req.Teams {
@@ -39,9 +39,9 @@ func reportTeams(req *wire.ReportTeamsRequest) Decision {
 				continue
 			}
 
-			use := ledger.of(t, img)
+			use := counted.of(t, img)
 			for _, size := range report.Sizes {
-				ledger.note(use, img, req.BrokerId, size)
+				counted.note(use, img, req.BrokerId, size)
 			}
 			if r := use.storageRecord(t); r != nil {
 				recs = append(recs, r)
@@ -78,8 +78,8 @@ func (use *teamUse) storageRecord(t team.Team) *wire.ClientQuotaRecord {
 	return nil
 }
 
-// current returns the ledger without the teams and topics that the image no longer has.
-func (l *teamLedger) current(img *metadata.Image) *teamLedger {
+// current returns the usage without the teams and topics that the image no longer has.
+func (l *reportedUsage) current(img *metadata.Image) *reportedUsage {
 	if l.teams == nil {
 		l.teams, l.sizes = map[string]*teamUse{}, map[partitionID]int64{}
 	}
@@ -102,7 +102,7 @@ func (l *teamLedger) current(img *metadata.Image) *teamLedger {
 }
 
 // of returns what a team uses of the topics in the image.
-func (l *teamLedger) of(t team.Team, img *metadata.Image) *teamUse {
+func (l *reportedUsage) of(t team.Team, img *metadata.Image) *teamUse {
 	use := l.teams[t.Name]
 	if use == nil {
 		use = &teamUse{offset: -1}
@@ -146,7 +146,7 @@ func uploadedBytes(img *metadata.Image, topic *metadata.Topic) (bytes int64) {
 }
 
 // note records the size of one of a team's partitions. Only its leader's word counts, so that no partition counts twice.
-func (l *teamLedger) note(use *teamUse, img *metadata.Image, broker int32, size wire.ReportTeamsRequestSize) {
+func (l *reportedUsage) note(use *teamUse, img *metadata.Image, broker int32, size wire.ReportTeamsRequestSize) {
 	topic := img.TopicByID(size.TopicId)
 	if topic == nil || size.PartitionIndex < 0 || int(size.PartitionIndex) >= len(topic.Partitions) {
 		return

@@ -14,17 +14,17 @@ import (
 // tick is how often a cut link is looked at.
 const tick = 20 * time.Millisecond
 
-// cuttable is a network whose links to other nodes can be cut: a file lists the addresses that cannot be reached, one in
+// splittable is a network whose links to other nodes can be cut: a file lists the addresses that cannot be reached, one in
 // a line. klamm local split writes it, so that anybody can try a network partition without being root. As in a real one, nothing
 // is refused and no connection ends; bytes just do not arrive until the link is healed.
-type cuttable struct {
+type splittable struct {
 	file string
 	dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	cut  atomic.Pointer[[]string] // the ports of the addresses, as all nodes are on this machine
 }
 
 // watch reads the file whenever it has changed, until ctx ends.
-func (c *cuttable) watch(ctx context.Context) {
+func (c *splittable) watch(ctx context.Context) {
 	t := time.NewTicker(tick)
 	defer t.Stop()
 	for {
@@ -45,13 +45,13 @@ func (c *cuttable) watch(ctx context.Context) {
 }
 
 // reaches reports whether the link to a port works.
-func (c *cuttable) reaches(port string) bool {
+func (c *splittable) reaches(port string) bool {
 	ports := c.cut.Load()
 	return ports == nil || !slices.Contains(*ports, port)
 }
 
 // Dial connects to an address once it can be reached.
-func (c *cuttable) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+func (c *splittable) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	_, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return c.dial(ctx, network, addr)
@@ -73,7 +73,7 @@ func (c *cuttable) Dial(ctx context.Context, network, addr string) (net.Conn, er
 // link is a connection over a link that can be cut.
 type link struct {
 	net.Conn
-	net    *cuttable
+	net    *splittable
 	port   string
 	closed atomic.Bool
 	until  atomic.Int64 // the deadline for reading, in Unix nanoseconds; 0 for none

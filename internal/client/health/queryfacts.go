@@ -24,8 +24,8 @@ const (
 	maxTroubles = 3
 )
 
-// querySurvey is what is known about the persistent queries of all SQL servers.
-type querySurvey struct {
+// queryFacts is what is known about the persistent queries of all SQL servers.
+type queryFacts struct {
 	url     string       // of the server that the user has named, or ""
 	states  []QueryState // one for each query and each server that reports it
 	unrun   []string     // queries whose groups have no members
@@ -34,8 +34,8 @@ type querySurvey struct {
 
 // findQueries takes what the servers say in their reports, or else at the named address. It turns to a command topic only if
 // none of its servers has said anything.
-func (s *Cluster) findQueries(ctx context.Context, cl *client.Client, found *serviceSurvey) *querySurvey {
-	q := &querySurvey{url: found.named.SQL}
+func (s *Cluster) findQueries(ctx context.Context, cl *client.Client, found *serviceFacts) *queryFacts {
+	q := &queryFacts{url: found.named.SQL}
 
 	// A server that reports says the same at its address, except for the queries that the user may not see.
 	answered := q.url != "" && !found.speaksFor("sql", q.url) && q.askServer(ctx, cl)
@@ -69,7 +69,7 @@ func (s *Cluster) findQueries(ctx context.Context, cl *client.Client, found *ser
 
 // countServers notices a server that has partitions and no report, because it hangs or may not write one. Every
 // server runs every query, so the group of one query shows that.
-func (q *querySurvey) countServers(ctx context.Context, cl *client.Client, topic string, found *serviceSurvey) {
+func (q *queryFacts) countServers(ctx context.Context, cl *client.Client, topic string, found *serviceFacts) {
 	servers := 0
 	var sample reports.Job
 	for _, report := range found.current {
@@ -88,7 +88,7 @@ func (q *querySurvey) countServers(ctx context.Context, cl *client.Client, topic
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 
 	// A user who may not describe the group still has the reports.
@@ -102,7 +102,7 @@ func (q *querySurvey) countServers(ctx context.Context, cl *client.Client, topic
 }
 
 // askServer reports whether the named server has listed its queries.
-func (q *querySurvey) askServer(ctx context.Context, cl *client.Client) bool {
+func (q *queryFacts) askServer(ctx context.Context, cl *client.Client) bool {
 	all, err := ListQueries(ctx, cl.Config.HTTPClient(), q.url)
 	if err != nil {
 		q.unknown = &gap{what: "the SQL server does not list them: " + ErrorText(err)}
@@ -115,7 +115,7 @@ func (q *querySurvey) askServer(ctx context.Context, cl *client.Client) bool {
 
 // readCommands adds the queries of a command topic whose servers are down or may not report. It finds those that nobody runs.
 // The others are unknown.
-func (q *querySurvey) readCommands(ctx context.Context, cl *client.Client, topic string) {
+func (q *queryFacts) readCommands(ctx context.Context, cl *client.Client, topic string) {
 	stored, err := reports.StoredQueries(ctx, cl, topic)
 	if err != nil {
 		q.unknown = cmp.Or(q.unknown, unreadableTopic(topic, err))
@@ -148,8 +148,8 @@ func (q *querySurvey) readCommands(ctx context.Context, cl *client.Client, topic
 }
 
 // addUnrun adds the queries whose groups have no members. A query that has failed leaves its group too.
-func (q *querySurvey) addUnrun(ctx context.Context, cl *client.Client, byGroup map[string][]string) {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+func (q *queryFacts) addUnrun(ctx context.Context, cl *client.Client, byGroup map[string][]string) {
+	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 
 	described, fails := groups.Describe(ctx, cl, slices.Collect(maps.Keys(byGroup)), groups.WithMembers)
@@ -171,7 +171,7 @@ func (q *querySurvey) addUnrun(ctx context.Context, cl *client.Client, byGroup m
 }
 
 // check looks for queries that have failed, have no server, or lose rows. It returns nothing if there are no queries.
-func (q *querySurvey) check() []Result {
+func (q *queryFacts) check() []Result {
 	all := q.with(func(QueryState) bool { return true })
 	failed := q.with(func(s QueryState) bool { return s.State == queryError })
 	paused := q.with(func(s QueryState) bool { return s.State == Paused })
@@ -199,7 +199,7 @@ func (q *querySurvey) check() []Result {
 }
 
 // with returns the sorted ids of the queries that are in some state on any server.
-func (q *querySurvey) with(matches func(QueryState) bool) (ids []string) {
+func (q *queryFacts) with(matches func(QueryState) bool) (ids []string) {
 	for _, s := range q.states {
 		if matches(s) {
 			ids = append(ids, s.ID)
@@ -211,7 +211,7 @@ func (q *querySurvey) with(matches func(QueryState) bool) (ids []string) {
 }
 
 // troubles describes the faults of the first queries, each as the first server that has some counts them.
-func (q *querySurvey) troubles() (troubles []string) {
+func (q *queryFacts) troubles() (troubles []string) {
 	for _, id := range q.with(func(s QueryState) bool { return s.Trouble != "" }) {
 		first := slices.IndexFunc(q.states, func(s QueryState) bool { return s.ID == id && s.Trouble != "" })
 		troubles = append(troubles, fmt.Sprintf("query %s %s", id, q.states[first].Trouble))

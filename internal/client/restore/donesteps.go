@@ -24,15 +24,15 @@ const stepsAtOnce = 3000
 // changedSince is the detail of an item that is Skipped.
 const changedSince = "it was restored before, and has been changed or deleted since"
 
-// journal has the steps of a restore that the cluster has done. What an operator has changed since is no longer the
+// doneSteps has the steps of a restore that the cluster has done. What an operator has changed since is no longer the
 // restore's business.
-type journal struct {
+type doneSteps struct {
 	done    map[string]bool // by earlier runs
 	unsaved []string
 }
 
-func newJournal(steps []string) journal {
-	j := journal{done: map[string]bool{}}
+func newDoneSteps(steps []string) doneSteps {
+	j := doneSteps{done: map[string]bool{}}
 	for _, step := range steps {
 		j.done[step] = true
 	}
@@ -49,7 +49,7 @@ func stepOf(parts ...any) string {
 }
 
 // add notes steps that are done, or that the cluster did not need.
-func (j *journal) add(steps ...string) {
+func (j *doneSteps) add(steps ...string) {
 	for _, step := range steps {
 		if !j.done[step] {
 			j.unsaved = append(j.unsaved, step)
@@ -57,10 +57,10 @@ func (j *journal) add(steps ...string) {
 	}
 }
 
-// saveJournal has the cluster record the new steps, also after an interruption.
-func (r *restoration) saveJournal(ctx context.Context) {
-	steps := r.journal.unsaved
-	r.journal.unsaved = nil
+// saveDoneSteps has the cluster record the new steps, also after an interruption.
+func (r *restoration) saveDoneSteps(ctx context.Context) {
+	steps := r.doneSteps.unsaved
+	r.doneSteps.unsaved = nil
 	if r.DryRun {
 		return
 	}

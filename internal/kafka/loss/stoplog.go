@@ -35,9 +35,9 @@ type entry struct {
 	Stop
 }
 
-// Ledger reads and writes the topic of stops and acceptances. Each call reads only what is new. It has no goroutine, and is
+// StopLog reads and writes the topic of stops and acceptances. Each call reads only what is new. It has no goroutine, and is
 // safe for concurrent use.
-type Ledger struct {
+type StopLog struct {
 	// turn has a value while a call uses the fields below. Unlike with a mutex, a waiting caller can give up.
 	turn chan struct{}
 
@@ -48,11 +48,11 @@ type Ledger struct {
 	accepted map[string]bool
 }
 
-// NewLedger returns a ledger that has read nothing yet.
-func NewLedger() *Ledger { return &Ledger{turn: make(chan struct{}, 1)} }
+// NewStopLog returns a stop log that has read nothing yet.
+func NewStopLog() *StopLog { return &StopLog{turn: make(chan struct{}, 1)} }
 
 // Stops returns the stops that nobody has accepted, the oldest first.
-func (l *Ledger) Stops(ctx context.Context, cl *kgo.Client) (open []Stop, err error) {
+func (l *StopLog) Stops(ctx context.Context, cl *kgo.Client) (open []Stop, err error) {
 	err = l.read(ctx, cl, func() {
 		open = slices.DeleteFunc(slices.Collect(maps.Values(l.stops)), func(s Stop) bool { return l.accepted[s.ID] })
 	})
@@ -77,7 +77,7 @@ func put(prefix string, s Stop) change {
 }
 
 // lookUp returns the id of the stop that has a loss, or covers it. That is "" if there is none.
-func (l *Ledger) lookUp(ctx context.Context, cl *kgo.Client, id string) (stop string, isAccepted bool, err error) {
+func (l *StopLog) lookUp(ctx context.Context, cl *kgo.Client, id string) (stop string, isAccepted bool, err error) {
 	err = l.read(ctx, cl, func() {
 		isAccepted = l.accepted[id]
 
@@ -92,7 +92,7 @@ func (l *Ledger) lookUp(ctx context.Context, cl *kgo.Client, id string) (stop st
 }
 
 // read catches up with the topic, and then calls use. A topic that does not exist is empty.
-func (l *Ledger) read(ctx context.Context, cl *kgo.Client, use func()) error {
+func (l *StopLog) read(ctx context.Context, cl *kgo.Client, use func()) error {
 	select {
 	case l.turn <- struct{}{}:
 		defer func() { <-l.turn }()
@@ -108,7 +108,7 @@ func (l *Ledger) read(ctx context.Context, cl *kgo.Client, use func()) error {
 	return nil
 }
 
-func (l *Ledger) catchUp(ctx context.Context, cl *kgo.Client) error {
+func (l *StopLog) catchUp(ctx context.Context, cl *kgo.Client) error {
 	topic, err := fetch.Describe(ctx, cl, TopicName)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		l.forget()
@@ -154,14 +154,14 @@ func (l *Ledger) catchUp(ctx context.Context, cl *kgo.Client) error {
 	return nil
 }
 
-func (l *Ledger) forget() {
+func (l *StopLog) forget() {
 	l.reader = nil
 	l.epoch = noEpoch
 	l.stops = map[string]Stop{}
 	l.accepted = map[string]bool{}
 }
 
-func (l *Ledger) apply(r *kgo.Record) {
+func (l *StopLog) apply(r *kgo.Record) {
 	var e entry
 	isValid := json.Unmarshal(r.Value, &e) == nil && e.Version == formatVersion
 
