@@ -38,6 +38,8 @@ var obsolete = map[string]string{
 
 	"go streams.Materialize func(materialize.Options) (*Builder)": "its argument was internal, so no program could call it",
 
+	"json Token": "Klamm read this field from AWS's services, and never wrote it",
+
 	"json overlooked": "the default scope leaves out no topic",
 
 	"json column":     pullPlansOnly,
