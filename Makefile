@@ -28,8 +28,11 @@ console:
 
 # Every test runs, but the seeded ones try fewer seeds unless FULL=1. Lint vets the tree, and checks the packages without tests.
 HAS_TESTS = '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}'
+# These packages mostly wait. They come first, so that the others fill that time, and no core idles at the end.
+WAITING = ./internal/cli ./internal/testing/testcluster ./internal/service/sql ./internal/service/connect \
+	./internal/testing/released ./internal/testing/survivors ./streams
 test:
-	$(GO) test -p $(PARALLEL) -vet=off $(if $(FULL),,-short) $(TESTFLAGS) $$($(GO) list -f $(HAS_TESTS) ./...)
+	$(GO) test -p $(PARALLEL) -vet=off $(if $(FULL),,-short) $(TESTFLAGS) $$($(GO) list -f $(HAS_TESTS) $(WAITING) ./...)
 
 # Lint, the tests of the packages that have changed since a commit, and their new and changed tests 20 times under load.
 .PHONY: check

@@ -21,6 +21,7 @@
 //   - health: checks a cluster
 //   - humanize: formats and parses sizes, counts, times and durations
 //   - impact: says which records a change of topics deletes, and which jobs it concerns
+//   - integration: has tests that start a broker
 //   - logdirs: asks brokers about their log directories
 //   - manifest: reads and writes the files that declare a cluster
 //   - match: selects records by text or by a CEL expression

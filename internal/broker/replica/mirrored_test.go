@@ -12,7 +12,6 @@ import (
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
-	"github.com/klamm/klamm/internal/testing/testcluster"
 )
 
 const isMirror = mirroring.KeyName + "=m"
@@ -22,6 +21,17 @@ func sourceBatch(o record.BuilderOptions, offset int64) []byte {
 	o.BaseOffset = offset
 	b := record.NewBuilder(nil, o)
 	b.Append(time.Now().UnixMilli(), []byte("k"), []byte("v"))
+	batch, _ := b.Finish()
+	return batch
+}
+
+// sourceCommit returns another cluster's marker of a commit.
+func sourceCommit(producer, offset int64) []byte {
+	b := record.NewBuilder(nil, record.BuilderOptions{
+		BaseOffset: offset, LeaderEpoch: 77, Control: true, Transactional: true,
+		Producer: &record.Producer{ID: producer, Epoch: 3, Sequence: record.NoSequence},
+	})
+	b.AppendEndTxn(time.Now().UnixMilli(), record.ControlCommit, 9)
 	batch, _ := b.Finish()
 	return batch
 }
@@ -92,7 +102,7 @@ func TestACopyOfACompactedMirrorKnowsWhatWasPurged(t *testing.T) {
 
 		// The marker of a transaction whose record is replaced gets purged.
 		leader.mirror(0, transactional, 0)
-		marker := replica.Produced{Records: testcluster.Marker(transactional.Producer.ID, 1, record.ControlCommit)}
+		marker := replica.Produced{Records: sourceCommit(transactional.Producer.ID, 1)}
 		a := mirroring.Append{Mirror: "m", End: 1}
 		must(t, leader.partition("t").AppendMirrored(t.Context(), &marker, a, replica.AppendOptions{Epoch: -1, Now: time.Now()}))
 		for offset := range int64(10) {

@@ -19,6 +19,7 @@ import (
 	"github.com/klamm/klamm"
 	sdk "github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/connect"
@@ -209,9 +210,8 @@ func configRequest(name, class string, settings ...string) string {
 // until repeats f until it reports true, and returns its text.
 func until(t *testing.T, f func() (string, bool)) string {
 	t.Helper()
-	ticker := time.NewTicker(10 * time.Millisecond)
-	defer ticker.Stop()
-	for deadline := time.Now().Add(patience); ; <-ticker.C {
+	pause := backoff.New(5*time.Millisecond, 50*time.Millisecond)
+	for deadline := time.Now().Add(patience); ; pause.Wait(t.Context()) {
 		if text, ok := f(); ok {
 			return text
 		} else if time.Now().After(deadline) {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/klamm/klamm"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/sql"
 	"github.com/klamm/klamm/internal/sql/engine"
@@ -100,7 +101,8 @@ func (c *cluster) start(settings ...string) server {
 // eventually waits for a condition that nothing announces.
 func (c *cluster) eventually(what string, holds func() bool) {
 	c.t.Helper()
-	for deadline := time.Now().Add(patience); !holds(); client.Sleep(c.t.Context(), 5*time.Millisecond) {
+	pause := backoff.New(5*time.Millisecond, 50*time.Millisecond)
+	for deadline := time.Now().Add(patience); !holds(); pause.Wait(c.t.Context()) {
 		if time.Now().After(deadline) {
 			c.t.Fatal("it never happened that " + what)
 		}

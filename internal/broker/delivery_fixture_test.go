@@ -1,4 +1,4 @@
-package delivery_test
+package broker_test
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package lag_test
+package integration_test
 
 import (
 	"fmt"
