@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -152,8 +153,10 @@ func CheckProperty(name string) error {
 	return fmt.Errorf("unknown client property %s; librdkafka and Java do not have it", name)
 }
 
-// knownProperties returns all properties by all their names. Those without effect here are nil.
-func knownProperties() map[string]property {
+// knownProperties returns all properties by all their names. Those without effect here are nil. The map is shared.
+var knownProperties = sync.OnceValue(listProperties)
+
+func listProperties() map[string]property {
 	known := map[string]property{}
 	for _, n := range strings.Fields(withoutEffect + securityWithoutEffect) {
 		known[n] = nil
