@@ -86,16 +86,22 @@ func (c *change) enoughReports(all, candidates []report) bool {
 	if !slices.ContainsFunc(c.Replicas, absent) {
 		return true
 	}
+
+	// Recovering means that somebody has already accepted the loss of what the other replicas have.
+	accepted := c.old.RecoveryState == metadata.Recovering
+
+	// A candidate outside the ELR may have lost committed records in a crash. Any other candidate may still have them, even
+	// if it has crashed too.
+	othersMayHaveMore := slices.ContainsFunc(c.ELR, absent) || !accepted && slices.ContainsFunc(c.LastKnownELR, absent)
+
 	witnesses := 0
 	for _, r := range candidates {
 		eligible, restored := slices.Contains(c.ELR, r.broker), r.Status == wire.ReplicaRestored
 		if eligible && !restored {
 			witnesses++
 		}
-		// Recovering means that somebody has already accepted the loss of what the other replicas have.
-		accepted := c.old.RecoveryState == metadata.Recovering
 		waited := accepted || c.env.Now.Sub(r.since) >= c.env.Defaults.RecoveryTimeout
-		plausible := !restored && (eligible || !slices.ContainsFunc(c.ELR, absent))
+		plausible := !restored && (eligible || !othersMayHaveMore)
 		if waited && (plausible || accepted && eligible || c.election == unclean) {
 			return true
 		}

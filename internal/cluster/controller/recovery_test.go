@@ -243,6 +243,22 @@ func TestPageCacheTopicWaitsForItsLastEligibleReplica(t *testing.T) {
 	s.wantLossy(true)
 }
 
+// Broker 1 has crashed before the last leader, which may be the only one that still has all committed records.
+func TestPageCacheTopicWaitsForCandidatesThatAreNoLongerEligible(t *testing.T) {
+	s := newScenario(t, []int32{1, 2}, "flush.before.ack=false", "min.insync.replicas=2")
+	s.restart(false, 1, 2)
+	s.fail(2)
+	for range 2 {
+		s.report(1, wire.ReplicaUnverified, 10)
+		s.pass(time.Hour)
+	}
+	s.wantLeader(metadata.NoLeader)
+
+	s.restart(false, 2)
+	s.report(2, wire.ReplicaUnverified, 20)
+	s.wantLeader(2)
+}
+
 func TestUncleanElectionOfADivergedFollower(t *testing.T) {
 	s := newScenario(t, []int32{1, 2})
 	s.setISR(1)
