@@ -165,7 +165,7 @@ func (c *creation) restorePartition(old *metadata.DeletedTopic, n int) (*wire.Pa
 	for i, id := range was.Replicas {
 		b := c.img.Broker(id)
 		k := keptReplica{id: id, added: slices.Contains(was.Adding, id)}
-		if b == nil || k.added && !slices.Contains(was.ISR, id) {
+		if b == nil || k.added && !slices.Contains(completeReplicas(*was), id) {
 			continue
 		}
 		if b.Active() && !b.HasStore() && tiering.Enabled(old.Configs) {

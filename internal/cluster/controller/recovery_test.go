@@ -356,6 +356,25 @@ func TestATopicDeletedBeforeItsLogsWereComparedCanBeRestored(t *testing.T) {
 	s.wantLeader(2)
 }
 
+func TestATopicIsRestoredFromAnAddedReplicaThatIsOnlyEligible(t *testing.T) {
+	for _, configs := range []string{"flush.before.ack=true", "flush.before.ack=false"} {
+		s := newScenario(t, []int32{2}, configs)
+		s.move(3, 4)
+		s.setISR(2, 3)
+		s.fail(2)
+		s.fail(3)
+		s.restart(false, 2, 3) // 3 is in the ELR, or in the last known ELR
+
+		name := "t"
+		s.ask(&wire.DeleteTopicsRequest{Topics: []wire.DeleteTopicsRequestDeleteTopicState{{Name: &name}}})
+		if r := s.restore(name, name); r.ErrorCode != 0 {
+			t.Fatalf("%s: %s", configs, *r.ErrorMessage)
+		}
+		s.wantReplicas(3)
+		s.wantLeader(3)
+	}
+}
+
 func TestAReplicaWithoutItsDirectoryStartsAfreshAfterAnotherIsElected(t *testing.T) {
 	s := newScenario(t, []int32{1})
 	s.fail(1)
