@@ -270,6 +270,7 @@ func (w *world) step() *Round {
 	w.env.Now = w.env.Now.Add(w.interval)
 	w.replicate()
 	for {
+		w.reportReplicas()
 		recs, _ := controller.Upkeep(w.img, w.env)
 		if w.apply(recs); len(recs) == 0 {
 			break
@@ -351,6 +352,31 @@ func (w *world) proposeISR(requests map[int32]*wire.AlterPartitionRequest, p met
 	q.Topics = append(q.Topics, wire.AlterPartitionRequestTopicData{
 		TopicId: r.topic, Partitions: []wire.AlterPartitionRequestPartitionData{change},
 	})
+}
+
+// reportReplicas lets leaders finish their handovers, and the replicas of partitions without a leader describe their logs.
+// These are all alike, and every start is unclean.
+func (w *world) reportReplicas() {
+	reports := make([][]wire.ReplicaReport, len(w.brokers))
+	w.each(func(t *metadata.Topic, index int32, p *metadata.Partition, _ modelPartition) {
+		r := wire.ReplicaReport{Topic: t.ID, Partition: index, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
+		switch {
+		case p.Handover:
+			r.Status = wire.ReplicaDrained
+			reports[p.Leader] = append(reports[p.Leader], r)
+		case p.Leader == metadata.NoLeader:
+			r.Status = wire.ReplicaUnverified
+			for _, id := range p.Replicas {
+				reports[id] = append(reports[id], r)
+			}
+		}
+	})
+
+	for i, b := range w.brokers {
+		if id := int32(i); len(reports[id]) > 0 && !b.down && !b.failed {
+			w.ask(wire.NewReplicaReports(id, w.img.Broker(id).Epoch, reports[id]))
+		}
+	}
 }
 
 func (w *world) report() {

@@ -25,7 +25,7 @@ const (
 func brokersWith(t *testing.T, memory ...int64) *cluster {
 	c := newCluster(t, 1)
 	for id, bytes := range memory {
-		c.features = []wire.BrokerRegistrationRequestFeature{{Name: metadata.DeletedFeature, MaxSupportedVersion: 1}}
+		c.features = nil
 		if bytes > 0 {
 			c.features = append(c.features,
 				wire.BrokerRegistrationRequestFeature{Name: metadata.MemoryFeature, MaxSupportedVersion: metadata.MemoryLevel(bytes)})

@@ -64,7 +64,7 @@ func (c *change) without(brokers ...int32) {
 	c.anew = slices.Contains(brokers, c.old.Leader)
 	// After a crash of all nodes the rest of the ISR may be dead too. Left to itself it could commit records alone, so the
 	// brokers that leave now could not lead without it. With an empty ISR, all of them are eligible.
-	mayRun := func(id int32) bool { return !c.env.Sessions.unheard[id] || !c.compares(id) }
+	mayRun := func(id int32) bool { return !c.env.Sessions.unheard[id] }
 	if len(c.ISR) < len(c.old.ISR) && !slices.ContainsFunc(c.ISR, mayRun) && c.img.Feature(metadata.ELRFeature) > 0 {
 		c.ISR = nil
 	}
@@ -149,10 +149,8 @@ func (c *change) settleELR() {
 	switch {
 	case c.emptied:
 		c.LastKnownELR = remove(c.LastKnownELR, c.lost)
-	case wasComplete && c.compares(c.lost):
+	case wasComplete:
 		c.noteLastKnown(c.lost)
-	case wasComplete && len(c.ISR)+len(elr) == 0:
-		c.LastKnownELR = []int32{c.lost} // it had everything for longer than a leader that was lost before
 	}
 }
 
@@ -184,7 +182,7 @@ func missing(b *metadata.Broker, p *metadata.Placement) bool {
 
 // fit reports whether a replica can lead without a look at its log.
 func (c *change) fit(id int32) bool {
-	return c.alive(id) && (slices.Contains(c.ISR, id) || len(c.ISR) == 0 && slices.Contains(c.ELR, id) && !c.compares(id))
+	return c.alive(id) && (slices.Contains(c.ISR, id) || len(c.ISR) == 0 && slices.Contains(c.ELR, id) && c.sole())
 }
 
 // full reports whether a replica cannot be written to, so that another one should lead.
@@ -227,9 +225,6 @@ func (c *change) elect() {
 		}
 	}
 	if len(c.ISR) == 0 && c.old.Leader >= 0 && c.lost < 0 {
-		if !c.compares(c.old.Leader) {
-			c.LastKnownELR = nil
-		}
 		c.noteLastKnown(c.old.Leader)
 	}
 	c.leader = metadata.NoLeader

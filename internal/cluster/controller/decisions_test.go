@@ -17,7 +17,8 @@ import (
 )
 
 // TestDecisions runs the scripts in testdata. Each line of a command's input is one
-// element of its request; the output is the response and what became of the image.
+// element of its request; the output is the response and what became of the image. Then the brokers that are not
+// fenced report on their replicas, and the output has what the controller makes of each report.
 func TestDecisions(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		c := newCluster(t, 1)
@@ -44,6 +45,9 @@ func TestDecisions(t *testing.T) {
 				}
 				if !d.HasArg("same") {
 					incarnation++
+				}
+				if !d.HasArg("same") && !d.HasArg("clean") {
+					c.logs.crash(id)
 				}
 				r := c.register(id, incarnation, previous, d.HasArg("serving"), rack)
 				fmt.Fprintf(out, "%v\n", codeOf(r.ErrorCode))
@@ -360,9 +364,28 @@ func TestDecisions(t *testing.T) {
 				t.Fatalf("unknown command %s", d.Cmd)
 			}
 			changes(out, before, c.img)
+			c.showReports(out)
 			return out.String()
 		})
 	})
+}
+
+// showReports lets the active brokers report, and writes the changes that follow.
+func (c *cluster) showReports(out *strings.Builder) {
+	c.replicate()
+	for _, b := range c.img.Brokers() {
+		if !b.Active() || len(c.dueReports(b.ID)) == 0 {
+			continue
+		}
+
+		before := c.img
+		c.sendReports(b.ID)
+		c.replicate()
+		if c.img != before {
+			fmt.Fprintf(out, "broker %d reports\n", b.ID)
+			changes(out, before, c.img)
+		}
+	}
 }
 
 // changes writes what a decision did to brokers, partitions and configs, beyond what a response says.
@@ -406,6 +429,9 @@ func show(p metadata.Partition) string {
 	}
 	if len(p.LastKnownELR) > 0 {
 		s += fmt.Sprintf(" last=%v", p.LastKnownELR)
+	}
+	if p.Handover {
+		s += " handover"
 	}
 	if p.RecoveryState != metadata.Recovered {
 		s += " recovering"

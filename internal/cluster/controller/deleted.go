@@ -87,8 +87,8 @@ func unrestorable(img *metadata.Image, env *Env) (recs []metadata.Record, next t
 	return recs, next
 }
 
-// restore creates a topic with the logs and the configuration of a deleted one. It gets a new id, as releases that cannot restore
-// topics take it for a new one.
+// restore creates a topic with the logs and the configuration of a deleted one. It gets a new id, so that clients and
+// brokers treat it as a new topic.
 func (c *creation) restore(t *wire.CreateTopicsRequestCreatableTopic, from string, result *wire.CreateTopicsResponseCreatableTopicResult) error {
 	old := c.img.FindDeleted(from)
 	if old == nil {
@@ -160,12 +160,13 @@ const (
 // unless only a new replica has everything.
 func (c *creation) restorePartition(old *metadata.DeletedTopic, n int) (*wire.PartitionRecord, error) {
 	was := &old.Partitions[n]
+	candidates := completeReplicas(*was)
 	var list []keptReplica
 	best := incomplete
 	for i, id := range was.Replicas {
 		b := c.img.Broker(id)
 		k := keptReplica{id: id, added: slices.Contains(was.Adding, id)}
-		if b == nil || k.added && !slices.Contains(completeReplicas(*was), id) {
+		if b == nil || k.added && !slices.Contains(candidates, id) {
 			continue
 		}
 		if b.Active() && !b.HasStore() && tiering.Enabled(old.Configs) {
@@ -177,11 +178,10 @@ func (c *creation) restorePartition(old *metadata.DeletedTopic, n int) (*wire.Pa
 		} else {
 			k.dir = newDirectory(b)
 		}
-		in := slices.Contains(was.ISR, id) || len(was.ISR) == 0 && slices.Contains(was.ELR, id)
-		lastKnown := len(was.ISR)+len(was.ELR) == 0 && slices.Contains(was.LastKnownELR, id) && b.Reports() // its log can be compared
+		lastKnown := len(was.ISR)+len(was.ELR) == 0 // the candidates had already restarted
 		switch {
-		case !in && !lastKnown || lost || !b.Active():
-		case in && b.Epoch < old.Offset:
+		case !slices.Contains(candidates, id) || lost || !b.Active():
+		case !lastKnown && b.Epoch < old.Offset:
 			k.rank = complete
 		default:
 			k.rank = restarted
@@ -190,7 +190,9 @@ func (c *creation) restorePartition(old *metadata.DeletedTopic, n int) (*wire.Pa
 		list = append(list, k)
 	}
 	if best == incomplete {
-		return nil, code.Errorf(code.ReplicaNotAvailable, "Partition %d of the deleted topic '%s' was complete on the brokers %v, and none of them is up with its disk; start one of them, then restore the topic.", n, old.Name, slices.Concat(was.ISR, was.ELR, was.LastKnownELR))
+		return nil, code.Errorf(code.ReplicaNotAvailable,
+			"Partition %d of the deleted topic '%s' was complete on the brokers %v, and none of them is up with its disk; "+
+				"start one of them, then restore the topic.", n, old.Name, candidates)
 	}
 	for len(list) > len(was.Replicas)-len(was.Adding) {
 		leaders := 0
@@ -212,8 +214,7 @@ func (c *creation) restorePartition(old *metadata.DeletedTopic, n int) (*wire.Pa
 			r.Isr = append(r.Isr, k.id)
 		}
 	}
-	silent := func(id int32) bool { return !c.img.Broker(id).Reports() }
-	if len(r.Replicas) > 1 && !slices.ContainsFunc(r.Isr, silent) {
+	if len(r.Replicas) > 1 {
 		switch {
 		case best == restarted: // any of them may have lost records since, or run on an old copy
 			r.Leader, r.Isr, r.LastKnownElr = metadata.NoLeader, nil, r.Isr
@@ -222,9 +223,6 @@ func (c *creation) restorePartition(old *metadata.DeletedTopic, n int) (*wire.Pa
 			r.Leader, r.Isr, r.EligibleLeaderReplicas = metadata.NoLeader, nil, r.Isr
 			return r, nil
 		}
-	}
-	if len(was.ISR) == 0 { // eligible replicas have what was committed, but may differ in the rest
-		r.Isr = r.Isr[:1]
 	}
 	r.Leader = r.Isr[0]
 	return r, nil

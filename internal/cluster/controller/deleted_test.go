@@ -19,7 +19,8 @@ func (c *cluster) restore(name, from string) wire.CreateTopicsResponseCreatableT
 }
 
 // checkDeleted checks that the leader of a restored partition had everything when the topic was deleted. If any such replica has not
-// restarted since, the leader has not either.
+// restarted since, the leader has not either. A partition without a leader must have candidates, and the model goes on to check
+// their election.
 func (c *cluster) checkDeleted(m *model, before *metadata.Image) {
 	c.t.Helper()
 	for d := range c.img.DeletedTopics() {
@@ -40,8 +41,17 @@ func (c *cluster) checkDeleted(m *model, before *metadata.Image) {
 		for n, p := range t.Partitions {
 			restarted := m.restarted[old.ID]
 			stayed := slices.DeleteFunc(slices.Clone(old.Partitions[n].ISR), func(id int32) bool { return restarted[id] || !active(c.img, id) })
+			lacks := func(id int32) bool { return !slices.Contains(m.holders[old.ID][n], id) }
+			// If power failures have shortened all logs, a sole replica leads with what it has, as after any crash.
+			lastResort := len(p.Replicas) == 1 && len(m.holders[old.ID][n]) == 0 &&
+				slices.Contains(old.Partitions[n].LastKnownELR, p.Leader)
 			switch {
-			case !slices.Contains(m.holders[old.ID][n], p.Leader):
+			case p.Leader < 0 && (len(p.Replicas) == 1 || len(stayed) > 0 || len(p.ELR)+len(p.LastKnownELR) == 0):
+				c.t.Fatalf("%s-%d was %s, and is restored without a leader: %s", t.Name, n, show(old.Partitions[n]), show(p))
+			case slices.ContainsFunc(p.ELR, func(id int32) bool { return lacks(id) || restarted[id] }):
+				c.t.Fatalf("%s-%d is restored with the ELR %v; %v had everything, and %v have restarted",
+					t.Name, n, p.ELR, m.holders[old.ID][n], restarted)
+			case p.Leader >= 0 && lacks(p.Leader) && !lastResort:
 				c.t.Fatalf("%s-%d is restored, and %d leads, which lacks committed records; %v have them", t.Name, n, p.Leader, m.holders[old.ID][n])
 			case len(stayed) > 0 && restarted[p.Leader]:
 				c.t.Fatalf("%s-%d is restored, and %d leads, which has restarted, while %v have not", t.Name, n, p.Leader, stayed)
@@ -50,7 +60,26 @@ func (c *cluster) checkDeleted(m *model, before *metadata.Image) {
 			case p.LeaderEpoch <= old.Partitions[n].LeaderEpoch:
 				c.t.Fatalf("%s-%d is restored in epoch %d and was deleted in %d", t.Name, n, p.LeaderEpoch, old.Partitions[n].LeaderEpoch)
 			}
+
+			holders := slices.Clone(p.ISR)
+			if p.Leader < 0 {
+				holders = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool {
+					return lacks(id) || c.logs[replicaID{partitionID{old.ID, int32(n)}, id}].shortened
+				})
+			}
+			m.holders[t.ID] = append(m.holders[t.ID], holders)
 		}
+	}
+}
+
+// checkRefusal checks that a topic is refused for want of replicas only if some partition has no complete one that is alive.
+func (c *cluster) checkRefusal(d *metadata.DeletedTopic, r wire.CreateTopicsResponseCreatableTopicResult) {
+	c.t.Helper()
+	offline := func(p metadata.Partition) bool {
+		return !slices.ContainsFunc(completeReplicas(p), func(id int32) bool { return active(c.img, id) })
+	}
+	if code.Error(r.ErrorCode) == code.ReplicaNotAvailable && !slices.ContainsFunc(d.Partitions, offline) {
+		c.t.Fatalf("each partition has a complete replica, and the topic is not restored: %s", *r.ErrorMessage)
 	}
 }
 

@@ -23,7 +23,7 @@ type handoverID struct {
 // mustDrain reports whether the leader is able to go on, and so has to hand over before it is replaced.
 func (c *change) mustDrain() bool {
 	id := c.old.Leader
-	return !c.drained && c.leader == id && slices.Contains(c.ISR, id) && c.alive(id) && c.img.Broker(id).Reports()
+	return !c.drained && c.leader == id && slices.Contains(c.ISR, id) && c.alive(id)
 }
 
 // preferredCanLead reports whether the first replica is in sync, can be written to, and need not leave it to a better one.

@@ -33,7 +33,7 @@ func (c *change) reason() string {
 	switch {
 	case c.lossy:
 		return "unclean election"
-	case c.old.Leader == metadata.NoLeader && c.compares(c.leader):
+	case c.old.Leader == metadata.NoLeader && !c.sole():
 		return "the replicas' logs were compared"
 	case c.old.Leader == metadata.NoLeader:
 		return "a replica has returned"

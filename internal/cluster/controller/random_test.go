@@ -60,15 +60,16 @@ type cluster struct {
 	dirs          []int32     // that brokers register; 200 if nil
 	offline, full []wire.UUID // that heartbeats report
 	cordoned      []wire.UUID
-	reporting     bool // brokers register with metadata.ReportsFeature
-	storeless     bool // and without tiering.StoreFeature
+	storeless     bool // brokers register without tiering.StoreFeature
 
 	features []wire.BrokerRegistrationRequestFeature // further ones that they register with
+	logs     replicaLogs                             // see replicate
 }
 
 func newCluster(t testing.TB, seed uint64) *cluster {
 	c := &cluster{t: t, img: metadata.New("cluster"), env: &Env{Now: time.Unix(1000, 0), Rand: rand.New(rand.NewPCG(seed, 3)), Keys: testKeys(t),
 		Defaults: DefaultDefaults(), Sessions: new(Sessions)}}
+	c.logs = replicaLogs{}
 	c.apply(Bootstrap())
 	return c
 }
@@ -146,9 +147,6 @@ func (c *cluster) register(id int32, incarnation byte, previous int64, serving b
 	if rack != "" {
 		req.Rack = &rack
 	}
-	if c.reporting {
-		req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{Name: metadata.ReportsFeature, MaxSupportedVersion: 1})
-	}
 	if !c.storeless {
 		store := wire.BrokerRegistrationRequestFeature{Name: tiering.StoreFeature, MaxSupportedVersion: 1}
 		req.Features = append(req.Features, store)
@@ -159,6 +157,9 @@ func (c *cluster) register(id int32, incarnation byte, previous int64, serving b
 	}
 	return c.ask(req).(*wire.BrokerRegistrationResponse)
 }
+
+// nextIncarnation returns an incarnation for register that differs from the broker's current one.
+func (c *cluster) nextIncarnation(id int32) byte { return c.img.Broker(id).Incarnation[1] + 1 }
 
 func (c *cluster) heartbeat(id int32, wantFence, wantShutDown bool) *wire.BrokerHeartbeatResponse {
 	c.t.Helper()
@@ -172,7 +173,7 @@ func supported() (list []wire.BrokerRegistrationRequestFeature) {
 	for _, f := range metadata.SupportedFeatures() {
 		list = append(list, wire.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 	}
-	return append(list, wire.BrokerRegistrationRequestFeature{Name: metadata.DeletedFeature, MaxSupportedVersion: 1})
+	return list
 }
 
 func directoriesOf(broker int32, numbers []int32) (dirs []wire.UUID) {
@@ -188,6 +189,9 @@ type model struct {
 	holders map[wire.UUID][][]int32
 	// restarted are the brokers that have registered again since a topic was deleted.
 	restarted map[wire.UUID]map[int32]bool
+
+	// What a run has reached: finished handovers, and clean and unclean elections in partitions that had no leader.
+	handovers, clean, unclean int
 }
 
 func (c *cluster) check(m *model, before *metadata.Image, lost int32) {
@@ -197,6 +201,7 @@ func (c *cluster) check(m *model, before *metadata.Image, lost int32) {
 		c.t.Fatalf("%s-%d (minISR %d) %s: %+v %+v", t.Name, n, c.env.minISR(c.img, t.Name), fmt.Sprintf(format, args...), p, *p.Placement)
 	}
 	c.checkDeleted(m, before)
+	defer c.replicate()
 	for t := range c.img.Topics() {
 		old := before.TopicByID(t.ID)
 		for n, p := range t.Partitions {
@@ -223,8 +228,10 @@ func (c *cluster) check(m *model, before *metadata.Image, lost int32) {
 				fail(t, n, "nobody of its ISR leads")
 			case len(p.ISR) >= minISR && len(p.ELR)+len(p.LastKnownELR) > 0:
 				fail(t, n, "it has its minimum and an ELR")
-			case p.Leader < 0 && slices.ContainsFunc(p.ELR, func(id int32) bool { return active(c.img, id) }):
-				fail(t, n, "somebody of its ELR is alive and does not lead")
+			case p.Leader < 0 && slices.ContainsFunc(p.ELR, func(id int32) bool { return c.canLeadAtOnce(t, n, id) }):
+				fail(t, n, "somebody of its ELR is alive, needs no comparison, and does not lead")
+			case p.Leader < 0 && p.Handover:
+				fail(t, n, "it has a handover and no leader")
 			}
 			for len(m.holders[t.ID]) <= n {
 				m.holders[t.ID] = append(m.holders[t.ID], slices.Clone(p.ISR))
@@ -243,6 +250,7 @@ func (c *cluster) check(m *model, before *metadata.Image, lost int32) {
 				case !p.Equal(o) && p.PartitionEpoch == o.PartitionEpoch:
 					fail(t, n, "a change in an old partition epoch")
 				}
+				m.count(o, p)
 				for _, id := range p.ISR {
 					moved := len(o.Adding)+len(o.Removing) > 0 && len(p.Adding)+len(p.Removing) == 0 // the same request has ended a reassignment
 					if !slices.Contains(o.ISR, id) && (p.Leader == o.Leader || moved) {
@@ -264,21 +272,100 @@ func (c *cluster) check(m *model, before *metadata.Image, lost int32) {
 	}
 }
 
+// count notes what kind of election a change of a partition was, if any.
+func (m *model) count(was, is metadata.Partition) {
+	switch {
+	case is.Leader < 0 || is.Leader == was.Leader || len(was.Replicas) == 1:
+	case was.Handover && !is.Handover:
+		m.handovers++
+	case was.Leader >= 0:
+	case is.UncleanEpoch == was.UncleanEpoch:
+		m.clean++
+	default:
+		m.unclean++
+	}
+}
+
+// canLeadAtOnce reports whether a member of the ELR is alive, and is the only replica or has reported an intact log.
+func (c *cluster) canLeadAtOnce(t *metadata.Topic, n int, id int32) bool {
+	if !active(c.img, id) {
+		return false
+	}
+
+	p := t.Partitions[n]
+	r, reported := c.env.Sessions.reports.find(c.img.Broker(id), partitionID{t.ID, int32(n)}, p.LeaderEpoch)
+	return len(p.Replicas) == 1 || reported && r.Status == wire.ReplicaIntact
+}
+
+// catchUp lets the leaders of a topic ask for an ISR with all replicas that are alive.
+func (c *cluster) catchUp(m *model, t *metadata.Topic) {
+	c.t.Helper()
+	for n, p := range t.Partitions {
+		if p.Leader == metadata.NoLeader {
+			continue
+		}
+
+		before := c.img
+		c.proposeISR(t, int32(n), slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !active(c.img, id) }))
+		c.check(m, before, -1)
+	}
+}
+
+// proposeISR is the leader's request for another ISR.
+func (c *cluster) proposeISR(t *metadata.Topic, n int32, isr []int32) {
+	c.t.Helper()
+	p := t.Partitions[n]
+	data := wire.AlterPartitionRequestPartitionData{
+		PartitionIndex: n, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
+	}
+	for _, id := range isr {
+		member := wire.AlterPartitionRequestBrokerState{BrokerId: id, BrokerEpoch: c.img.Broker(id).Epoch}
+		data.NewIsrWithEpochs = append(data.NewIsrWithEpochs, member)
+	}
+
+	q := &wire.AlterPartitionRequest{BrokerId: p.Leader, BrokerEpoch: c.img.Broker(p.Leader).Epoch}
+	q.Topics = []wire.AlterPartitionRequestTopicData{{TopicId: t.ID, Partitions: []wire.AlterPartitionRequestPartitionData{data}}}
+	c.ask(q)
+}
+
+// checkRecovery lets all brokers report before and after the recovery timeout. Then no partition may wait any more for a
+// handover, or for an election that a member of its ELR could win.
+func (c *cluster) checkRecovery(m *model) {
+	c.t.Helper()
+	for _, wait := range []time.Duration{0, c.env.Defaults.RecoveryTimeout, 0} {
+		c.env.Now = c.env.Now.Add(wait)
+		for _, b := range c.img.Brokers() {
+			before := c.img
+			c.sendReports(b.ID)
+			c.check(m, before, -1)
+		}
+	}
+
+	for t := range c.img.Topics() {
+		for n, p := range t.Partitions {
+			if p.Handover || p.Leader < 0 && slices.ContainsFunc(p.ELR, func(id int32) bool { return active(c.img, id) }) {
+				c.t.Fatalf("all brokers have reported, and %s-%d still waits: %s", t.Name, n, show(p))
+			}
+		}
+	}
+}
+
 func TestRandomClusterKeepsItsInvariants(t *testing.T) {
 	seeds := uint64(150)
 	if testing.Short() {
 		seeds = 20
 	}
+	var handovers, clean, unclean int
 	for seed := range seeds {
 		t.Logf("seed=%d", seed)
 		rng := rand.New(rand.NewPCG(seed, 4))
 		c := newCluster(t, seed)
-		m := &model{map[wire.UUID][][]int32{}, map[wire.UUID]map[int32]bool{}}
+		m := &model{holders: map[wire.UUID][][]int32{}, restarted: map[wire.UUID]map[int32]bool{}}
 		brokers := int32(1 + rng.IntN(5))
 		for id := range brokers {
 			c.register(id, 1, -1, rng.IntN(2) == 0, []string{"", "a", "b"}[rng.IntN(3)])
 		}
-		for step := range 240 {
+		for range 300 {
 			c.env.Now = c.env.Now.Add(time.Duration(rng.IntN(3000)) * time.Millisecond)
 			before, lost := c.img, int32(-1)
 			id := int32(rng.IntN(int(brokers)))
@@ -293,11 +380,11 @@ func TestRandomClusterKeepsItsInvariants(t *testing.T) {
 					k--
 				}
 			}
-			switch rng.IntN(16) {
+			switch rng.IntN(21) {
 			case 0:
 				if rng.IntN(3) == 0 {
 					for d := range c.img.DeletedTopics() {
-						c.restore(fmt.Sprintf("t%d", rng.IntN(6)), d.Name+"/"+d.ID.String())
+						c.checkRefusal(d, c.restore(fmt.Sprintf("t%d", rng.IntN(6)), d.Name+"/"+d.ID.String()))
 						break
 					}
 					break
@@ -329,14 +416,15 @@ func TestRandomClusterKeepsItsInvariants(t *testing.T) {
 			case 4: // crash and restart
 				if b != nil {
 					c.env.Sessions.end(id)
-					if r := c.register(id, byte(step+2), -1, rng.IntN(2) == 0, ""); r.ErrorCode != 0 {
+					c.logs.losePower(id)
+					if r := c.register(id, c.nextIncarnation(id), -1, rng.IntN(2) == 0, ""); r.ErrorCode != 0 {
 						t.Fatal(code.Error(r.ErrorCode))
 					}
 					lost = id
 				}
 			case 5: // clean restart
 				if b != nil {
-					c.register(id, byte(step+2), b.Epoch, rng.IntN(2) == 0, "")
+					c.register(id, c.nextIncarnation(id), b.Epoch, rng.IntN(2) == 0, "")
 				}
 			case 6:
 				if rng.IntN(2) == 0 {
@@ -400,9 +488,30 @@ func TestRandomClusterKeepsItsInvariants(t *testing.T) {
 				c.step()
 				recs, _ := Upkeep(c.img, c.env)
 				c.apply(recs)
+			case 16, 17, 18: // a fenced broker may still run
+				c.sendReports(id)
+			case 19:
+				if rng.IntN(3) == 0 {
+					c.checkRecovery(m)
+					continue
+				}
+				c.sendReports(id)
+			case 20:
+				if topic != nil {
+					c.catchUp(m, topic)
+					before = c.img
+					c.ask(&wire.ElectLeadersRequest{ElectionType: ElectPreferred})
+				}
 			}
 			c.check(m, before, lost)
 		}
+		c.checkRecovery(m)
+		handovers, clean, unclean = handovers+m.handovers, clean+m.clean, unclean+m.unclean
+	}
+
+	t.Logf("%d handovers, %d clean and %d unclean elections without a leader", handovers, clean, unclean)
+	if min(handovers, clean, unclean) < int(seeds)/10 {
+		t.Error("the steps do not reach what they are to test")
 	}
 }
 

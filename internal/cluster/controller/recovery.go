@@ -13,12 +13,9 @@ import (
 // records, but a broker that did not stop cleanly may have come back with an old copy of its disk, and cannot always
 // tell.
 
-// compares reports whether a replica has to report on its log before it can lead a partition with an empty ISR. A sole
-// replica has nothing to be compared with.
-func (c *change) compares(id int32) bool {
-	b := c.img.Broker(id)
-	return len(c.Replicas) > 1 && b != nil && b.Reports()
-}
+// sole reports whether the partition has only one replica. That has nothing to be compared with, so it sends no report
+// and leads without one.
+func (c *change) sole() bool { return len(c.Replicas) == 1 }
 
 func (c *change) isCandidate(id int32) bool {
 	return slices.Contains(c.ELR, id) || slices.Contains(c.LastKnownELR, id)
@@ -109,13 +106,13 @@ func (c *change) enoughReports(all, candidates []report) bool {
 	return witnesses >= 2
 }
 
-// electUnclean elects a replica that may lack records: the last known leader if no other replica is known to have them
-// and it cannot be compared with them, or any replica in an unclean election.
+// electUnclean elects a replica that may lack records: a sole replica that is only in the last known ELR, or any replica
+// in an unclean election.
 func (c *change) electUnclean() {
-	last := slices.IndexFunc(c.LastKnownELR, func(id int32) bool { return c.alive(id) && !c.compares(id) })
+	first := c.Replicas[0]
 	switch {
-	case len(c.ISR)+len(c.ELR) == 0 && last >= 0 && slices.Contains(c.Replicas, c.LastKnownELR[last]):
-		c.leadUnclean(c.LastKnownELR[last])
+	case c.sole() && len(c.ISR)+len(c.ELR) == 0 && slices.Contains(c.LastKnownELR, first) && c.alive(first):
+		c.leadUnclean(first)
 		return
 	case c.election != unclean && c.election != forced:
 		return
@@ -138,7 +135,7 @@ func (c *change) electUnclean() {
 }
 
 // awaited reports whether a replica is a candidate that is going to report on its log.
-func (c *change) awaited(id int32) bool { return c.isCandidate(id) && c.alive(id) && c.compares(id) }
+func (c *change) awaited(id int32) bool { return c.isCandidate(id) && c.alive(id) && !c.sole() }
 
 // electEmpty lets a partition start again without records, on a broker that no longer has the replica's log directory.
 func (c *change) electEmpty() {

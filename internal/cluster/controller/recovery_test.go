@@ -12,7 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
-// scenario is a cluster of four brokers that send reports, with one partition.
+// scenario is a cluster of four brokers with one partition. Each test sends their reports itself.
 type scenario struct {
 	*cluster
 	starts byte
@@ -20,7 +20,6 @@ type scenario struct {
 
 func newScenario(t *testing.T, replicas []int32, configs ...string) *scenario {
 	s := &scenario{cluster: newCluster(t, 1)}
-	s.reporting = true
 	s.restart(false, 1, 2, 3, 4)
 	topic := wire.CreateTopicsRequestCreatableTopic{Name: "t", NumPartitions: -1, ReplicationFactor: -1}
 	topic.Assignments = []wire.CreateTopicsRequestCreatableReplicaAssignment{{BrokerIds: replicas}}
@@ -93,17 +92,7 @@ func (s *scenario) move(replicas ...int32) code.Error {
 }
 
 // setISR is the leader's request for another ISR.
-func (s *scenario) setISR(isr ...int32) {
-	p := s.partition()
-	data := wire.AlterPartitionRequestPartitionData{LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
-	for _, id := range isr {
-		data.NewIsrWithEpochs = append(data.NewIsrWithEpochs, wire.AlterPartitionRequestBrokerState{BrokerId: id, BrokerEpoch: s.img.Broker(id).Epoch})
-	}
-	topic := wire.AlterPartitionRequestTopicData{TopicId: s.img.Topic("t").ID, Partitions: []wire.AlterPartitionRequestPartitionData{data}}
-	q := &wire.AlterPartitionRequest{BrokerId: p.Leader, BrokerEpoch: s.img.Broker(p.Leader).Epoch}
-	q.Topics = append(q.Topics, topic)
-	s.ask(q)
-}
+func (s *scenario) setISR(isr ...int32) { s.proposeISR(s.img.Topic("t"), 0, isr) }
 
 func (s *scenario) wantLeader(id int32) {
 	s.t.Helper()

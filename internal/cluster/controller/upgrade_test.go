@@ -96,7 +96,7 @@ func TestANodeBeforeTheOldestReleaseIsRefused(t *testing.T) {
 // addOldBroker applies the registration of a broker that an earlier controller has accepted.
 func (c *cluster) addOldBroker(id int32) {
 	r := wire.NewRegisterBrokerRecord()
-	r.BrokerId, r.Fenced = id, false
+	r.BrokerId, r.Fenced, r.LogDirs = id, false, directoriesOf(id, []int32{200})
 	for _, f := range supportedBy(levelsOf06) {
 		r.Features = append(r.Features, wire.RegisterBrokerRecordBrokerFeature(f))
 	}
@@ -131,6 +131,24 @@ func TestAnOlderBrokerThatStillRunsHasToRegisterAgain(t *testing.T) {
 	if got := code.Error(c.heartbeat(4, false, false).ErrorCode); got != code.StaleBrokerEpoch {
 		t.Errorf("its heartbeat gets %v", got)
 	}
+}
+
+// After a stop of all nodes, the brokers that have yet to return still have the registrations of their old release. They
+// count like any others that have not been heard, so the partition does not depend on the last of them.
+func TestOldRegistrationsDoNotHoldUpAnElection(t *testing.T) {
+	s := newScenario(t, []int32{3, 1, 2}, "min.insync.replicas=1")
+	for id := range int32(3) {
+		s.addOldBroker(id + 1)
+	}
+	s.newController(true)
+
+	s.restart(false, 1, 2)
+	s.report(1, wire.ReplicaUnverified, 10)
+	s.wantLeader(metadata.NoLeader)
+
+	s.report(2, wire.ReplicaUnverified, 20)
+	s.wantLeader(2)
+	s.wantLossy(false)
 }
 
 func TestNoneOfKlammsLevelsIsLowered(t *testing.T) {

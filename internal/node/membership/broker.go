@@ -166,10 +166,10 @@ func (b *Broker) tryRegister(ctx context.Context) error {
 	for _, f := range metadata.SupportedFeatures() {
 		req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 	}
-	req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{Name: metadata.DeletedFeature, MaxSupportedVersion: 1})
-	req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{Name: metadata.ReportsFeature, MaxSupportedVersion: 1})
-	req.Features = append(req.Features,
-		wire.BrokerRegistrationRequestFeature{Name: metadata.SlowDisksFeature, MaxSupportedVersion: 1})
+	// Nodes of releases.Oldest look for these during an upgrade, and would otherwise take this broker for an older one.
+	for _, name := range []string{metadata.DeletedFeature, metadata.ReportsFeature, metadata.SlowDisksFeature} {
+		req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{Name: name, MaxSupportedVersion: 1})
+	}
 	if level := metadata.MemoryLevel(b.Memory); level > 0 {
 		req.Features = append(req.Features,
 			wire.BrokerRegistrationRequestFeature{Name: metadata.MemoryFeature, MaxSupportedVersion: level})

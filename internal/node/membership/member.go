@@ -54,9 +54,10 @@ func (m Member) RegisterController(ctx context.Context) error {
 	for _, f := range metadata.SupportedFeatures() {
 		req.Features = append(req.Features, wire.ControllerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 	}
-	req.Features = append(req.Features, wire.ControllerRegistrationRequestFeature{Name: metadata.ReportsFeature, MaxSupportedVersion: 1})
-	req.Features = append(req.Features,
-		wire.ControllerRegistrationRequestFeature{Name: metadata.SlowDisksFeature, MaxSupportedVersion: 1})
+	// Nodes of releases.Oldest look for these during an upgrade, and would otherwise take this controller for an older one.
+	for _, name := range []string{metadata.ReportsFeature, metadata.SlowDisksFeature} {
+		req.Features = append(req.Features, wire.ControllerRegistrationRequestFeature{Name: name, MaxSupportedVersion: 1})
+	}
 	if level := metadata.MemoryLevel(m.Memory); level > 0 {
 		req.Features = append(req.Features,
 			wire.ControllerRegistrationRequestFeature{Name: metadata.MemoryFeature, MaxSupportedVersion: level})

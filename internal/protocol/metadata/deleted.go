@@ -12,10 +12,6 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
-// DeletedFeature is the name by which brokers say in their registration that they keep the logs of deleted topics. It is never
-// finalized, and only a controller of releases.Oldest looks for it.
-const DeletedFeature = "klamm.deleted.topics"
-
 // DeletedTopic is a topic that was deleted and can be restored.
 type DeletedTopic struct {
 	*Topic                    // in its last state

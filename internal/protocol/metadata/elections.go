@@ -2,16 +2,11 @@ package metadata
 
 import (
 	"encoding/binary"
-	"slices"
 
 	"github.com/klamm/klamm/internal/protocol/releases"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
-
-// ReportsFeature is the name by which nodes say in their registration that they send and use wire.ReplicaReport, and
-// keep Partition.UncleanEpoch. It is never finalized.
-const ReportsFeature = "klamm.replica.reports"
 
 // SetHandover makes a record set Partition.Handover. Other records keep it, unless they start a new leader epoch.
 func SetHandover(r *wire.PartitionChangeRecord, on bool) {
@@ -20,11 +15,6 @@ func SetHandover(r *wire.PartitionChangeRecord, on bool) {
 		data[0] = 1
 	}
 	r.Tags = wire.OneTag(tagged.Handover, data)
-}
-
-// Reports reports whether the broker's release has ReportsFeature.
-func (b *Broker) Reports() bool {
-	return slices.ContainsFunc(b.Features, func(f FeatureRange) bool { return f.Name == ReportsFeature })
 }
 
 // tags returns the fields of a partition that Kafka's PartitionRecord lacks, or nil if they have their zero values.

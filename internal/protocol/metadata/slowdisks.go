@@ -6,10 +6,6 @@ import (
 	"github.com/klamm/klamm/internal/protocol/slowdisk"
 )
 
-// SlowDisksFeature is the name by which nodes say in their registration that they use package slowdisk. It is never finalized.
-// Only nodes of releases.Oldest look for it.
-const SlowDisksFeature = "klamm.slow.disks"
-
 // SlowDisk returns the disk in the list that has a broker's replica.
 func (p *Placement) SlowDisk(list slowdisk.List, broker int32) (disk slowdisk.Disk, ok bool) {
 	for _, d := range list {

@@ -7,6 +7,18 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
+// Capabilities that every supported node has. They are never finalized, and this release does not look for them. Nodes
+// still register with them, because releases.Oldest turns each off while a registration lacks it.
+const (
+	// DeletedFeature says that a broker keeps the logs of deleted topics. Without it, they cannot be restored.
+	DeletedFeature = "klamm.deleted.topics"
+	// ReportsFeature says that a node sends and uses wire.ReplicaReport, and keeps Partition.UncleanEpoch. Without it,
+	// leaders are replaced without a handover, and elected without a comparison of their logs.
+	ReportsFeature = "klamm.replica.reports"
+	// SlowDisksFeature says that a node uses package slowdisk. Without it, no disk is set aside.
+	SlowDisksFeature = "klamm.slow.disks"
+)
+
 // IsTooOld reports whether a node that has registered with these features runs a release before releases.Oldest.
 func IsTooOld(supported []FeatureRange) bool {
 	for _, l := range releases.OldestLevels {

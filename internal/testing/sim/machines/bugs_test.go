@@ -45,8 +45,9 @@ func (b *bugs) records(recs []metadata.Record, before metadata.Partition, alive 
 		switch {
 		case b.sameEpoch:
 			whole.LeaderEpoch = before.LeaderEpoch
-		case b.keepELR:
-			whole.EligibleLeaderReplicas = slices.Clone(before.ELR)
+		case b.keepELR && len(p.ELR) == 0 && len(p.ISR) > len(before.ISR):
+			inSync := func(id int32) bool { return slices.Contains(p.ISR, id) }
+			whole.EligibleLeaderReplicas = slices.DeleteFunc(slices.Clone(before.ELR), inSync)
 		case b.keepLast && len(p.ISR) == 0:
 			whole.Isr, whole.EligibleLeaderReplicas = before.ISR, nil
 		case b.electAnybody && p.Leader < 0:

@@ -22,6 +22,7 @@ type driver struct {
 	rand    *rand.Rand
 	weights []int     // cumulative, in the order of step
 	late    []message // of processes that have died since
+	arrived []message // fetches that have arrived, and may do so again
 }
 
 func newDriver(t testing.TB, set *config.Set, seed uint64, b bugs) *driver {
@@ -30,7 +31,7 @@ func newDriver(t testing.TB, set *config.Set, seed uint64, b bugs) *driver {
 	d := &driver{world: newWorld(t, set, n, 1+r.IntN(3), r.IntN(2) == 0, b, seed), rand: r}
 	// Each cluster has its own mix of events.
 	sum := 0
-	for _, w := range []int{80, 100, 600, 10, 150, 150, 30, 40, 40, 60, 8, 3, 3, 3, 3, 2, 3, 20} {
+	for _, w := range []int{80, 100, 600, 10, 150, 150, 30, 40, 40, 60, 8, 3, 3, 3, 20, 2, 3, 20, 60, 60} {
 		sum += 1 + r.IntN(w)
 		d.weights = append(d.weights, sum)
 	}
@@ -55,7 +56,11 @@ func (d *driver) step() {
 		}
 	case 2:
 		if n := len(d.messages); n > 0 {
-			d.deliver(d.rand.IntN(n), 1+d.rand.IntN(4), d.rand.IntN(10) == 0)
+			i := d.rand.IntN(n)
+			if m := d.messages[i]; m.kind == fetchRequest {
+				d.arrived = append(d.arrived, m)
+			}
+			d.deliver(i, 1+d.rand.IntN(4), d.rand.IntN(10) == 0)
 		}
 	case 3:
 		if n := len(d.messages); n > 0 && (n > 20 || d.rand.IntN(4) == 0) { // lost
@@ -80,10 +85,16 @@ func (d *driver) step() {
 		d.start(b)
 		if len(d.late) > 0 && d.late[0].from == b.id && d.rand.IntN(2) == 0 { // what it sent before arrives now
 			d.heartbeat(b, false)
-			for d.commit = len(d.meta); len(d.late) > 0; {
+			d.commit = len(d.meta)
+			other := d.brokers[d.rand.IntN(len(d.brokers))]
+			if leader := d.latest().part.Leader; leader >= 0 && d.rand.IntN(2) == 0 { // it knows that b has left the ISR
+				other = d.brokers[leader]
+				d.observe(other, d.commit)
+			}
+			for len(d.late) > 0 {
 				d.deliverLate()
 			}
-			d.propose(d.brokers[d.rand.IntN(len(d.brokers))])
+			d.propose(other)
 		}
 	case 10:
 		if !b.up {
@@ -114,7 +125,7 @@ func (d *driver) step() {
 			d.heartbeat(b, true)
 		}
 	case 14:
-		d.ask(&wire.ElectLeadersRequest{ElectionType: 0, TopicPartitions: []wire.ElectLeadersRequestTopicPartitions{{Topic: topic, Partitions: []int32{0}}}})
+		d.electPreferred()
 	case 15:
 		d.failover(d.commit + d.rand.IntN(len(d.meta)-d.commit+1))
 	case 16:
@@ -133,6 +144,20 @@ func (d *driver) step() {
 		if len(d.late) > 0 {
 			d.deliverLate()
 		}
+	case 18:
+		d.report(b)
+	case 19:
+		d.repeatOldFetch()
+	}
+}
+
+// repeatOldFetch has a copy of a fetch arrive at a broker that has become the leader again since.
+func (d *driver) repeatOldFetch() {
+	for _, m := range slices.Backward(d.arrived) {
+		if l := d.brokers[m.to]; l.up && l.state.Leading() && m.epoch < l.state.LeaderEpoch() && d.rand.IntN(2) == 0 {
+			d.serve(m, 1)
+			return
+		}
 	}
 }
 
@@ -141,6 +166,11 @@ func (d *driver) deliverLate() {
 	d.messages = append(d.messages, d.late[n])
 	d.late = d.late[:n]
 	d.deliver(len(d.messages)-1, 1, false)
+}
+
+func (w *world) electPreferred() {
+	partitions := []wire.ElectLeadersRequestTopicPartitions{{Topic: topic, Partitions: []int32{0}}}
+	w.ask(&wire.ElectLeadersRequest{TopicPartitions: partitions})
 }
 
 func (w *world) setMinISR(n int) {
@@ -183,7 +213,7 @@ func (d *driver) run(steps int) error {
 	})
 }
 
-// heal ends all faults and waits until all replicas are in sync and equal.
+// heal ends all faults and waits until all replicas are in sync and equal, and the preferred one leads.
 func (d *driver) heal() error {
 	d.say("all faults end")
 	for round := range 100 {
@@ -194,6 +224,7 @@ func (d *driver) heal() error {
 			d.start(b)
 			d.heartbeat(b, false)
 		}
+		d.electPreferred()
 		for range 3 {
 			d.commit = len(d.meta)
 			for _, b := range d.brokers {
@@ -201,6 +232,7 @@ func (d *driver) heal() error {
 				d.flush(b)
 				d.fetch(b)
 				d.propose(b)
+				d.report(b)
 			}
 			for len(d.messages) > 0 {
 				d.commit = len(d.meta)
@@ -219,7 +251,7 @@ func (d *driver) heal() error {
 
 func (d *driver) settled() bool {
 	p := d.latest().part
-	if len(p.ISR) != len(p.Replicas) || p.Leader < 0 {
+	if len(p.ISR) != len(p.Replicas) || p.Leader != p.Replicas[0] {
 		return false
 	}
 	for _, b := range d.brokers {
@@ -233,11 +265,13 @@ func (d *driver) settled() bool {
 // reached counts what a run was there to test.
 type reached struct {
 	elections, eligible, committed, joins, refusals, truncations int // eligible: elections from the ELR
+	handovers                                                    int
 }
 
 func (r *reached) add(o *reached) {
 	r.elections, r.eligible, r.committed = r.elections+o.elections, r.eligible+o.eligible, r.committed+o.committed
 	r.joins, r.refusals, r.truncations = r.joins+o.joins, r.refusals+o.refusals, r.truncations+o.truncations
+	r.handovers += o.handovers
 }
 
 var clusters = flag.Int("clusters", 1000, "how many random clusters to run, for 1000 steps each")
@@ -269,7 +303,9 @@ func TestRandomClusters(t *testing.T) {
 	}
 	wg.Wait()
 	t.Logf("%d clusters, %d steps each: %+v", seeds, steps, sum)
-	if n := int(seeds); sum.elections < n*3 || sum.eligible < n/10 || sum.committed < n*5 || sum.joins < n || sum.refusals < n/10 || sum.truncations < n/10 {
+	n := int(seeds)
+	if sum.elections < n*3 || sum.committed < n*5 || sum.joins < n ||
+		min(sum.eligible, sum.refusals, sum.truncations, sum.handovers) < n/10 {
 		t.Error("the driver does not reach what it is to test")
 	}
 }

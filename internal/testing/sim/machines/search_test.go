@@ -135,7 +135,8 @@ func digest(h *maphash.Hash, v reflect.Value) {
 	}
 }
 
-// moves calls try with everything that can happen next.
+// moves calls try with everything that can happen next. No broker has anything to report, because a search has no planned
+// elections, and no budget is enough to empty the ISR.
 func (s *state) moves(try func(name string, do func(*state))) {
 	latest := s.latest().img
 	for i, b := range s.brokers {

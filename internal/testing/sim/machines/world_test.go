@@ -47,6 +47,8 @@ type broker struct {
 	flushed int   // a power failure loses the records behind it
 	hw      int64 // checkpoint of the high watermark
 	clean   int64 // broker epoch of the last clean stop, -1 for an unclean one
+	// status is wire.ReplicaUnverified from an unclean stop until the replica is in the ISR again.
+	status wire.ReplicaStatus
 
 	// In memory.
 	up       bool
@@ -73,6 +75,7 @@ const (
 	fetchResponse
 	alterRequest
 	alterResponse
+	reportRequest
 )
 
 // message is on its way.
@@ -88,6 +91,7 @@ type message struct {
 	hw     int64
 	log    []record
 	change *isr.Change
+	report *wire.ReplicaReport
 	err    code.Error
 	after  int // decisions that must be committed first
 }
@@ -260,6 +264,9 @@ func (w *world) write(recs []metadata.Record) {
 			if d.part.Leader >= 0 && slices.Contains(before.part.ELR, d.part.Leader) {
 				w.eligible++
 			}
+			if before.part.Handover && slices.Contains(d.part.ISR, before.part.Leader) {
+				w.handovers++
+			}
 		}
 		if !d.part.Equal(before.part) {
 			w.say("controller: leader=%d epoch=%d/%d isr=%v elr=%v last=%v", d.part.Leader, d.part.LeaderEpoch, d.part.PartitionEpoch, d.part.ISR, d.part.ELR, d.part.LastKnownELR)
@@ -369,7 +376,10 @@ func (w *world) observe(b *broker, to int) {
 	b.min = minISR(d.img)
 	b.state.SetMinISR(w.bugs.min(b.min))
 	p := isr.Partition{Replicas: d.part.Replicas, ISR: d.part.ISR, Leader: d.part.Leader, LeaderEpoch: d.part.LeaderEpoch, PartitionEpoch: d.part.PartitionEpoch}
-	p.ELR = d.part.ELR
+	p.ELR, p.Handover = d.part.ELR, d.part.Handover
+	if slices.Contains(p.ISR, b.id) {
+		b.status = wire.ReplicaIntact
+	}
 	epoch := b.state.LeaderEpoch()
 	if b.state.Become(p, int64(len(b.log)), w.now) && !w.bugs.noEpochStart {
 		b.begin(p.LeaderEpoch)
@@ -589,6 +599,32 @@ func (w *world) altered(m message) {
 	}
 }
 
+// report has a broker describe its log if it knows of no leader, or say that it is ready to hand over. A leader may say so
+// at any time, because it waits for its followers only for a while.
+func (w *world) report(b *broker) {
+	if !b.up {
+		return
+	}
+
+	r := wire.ReplicaReport{
+		Topic:          w.id,
+		LeaderEpoch:    b.state.LeaderEpoch(),
+		PartitionEpoch: b.state.PartitionEpoch(),
+		LastEpoch:      b.lastEpoch(),
+		End:            int64(len(b.log)),
+		HighWatermark:  b.state.Watermark(),
+		Status:         b.status,
+	}
+	switch {
+	case b.state.Leading() && b.state.Handover():
+		r.Status = wire.ReplicaDrained
+	case b.state.Leader() != metadata.NoLeader:
+		return
+	}
+	w.say("%d reports %+v", b.id, r)
+	w.messages = append(w.messages, message{kind: reportRequest, from: b.id, broker: b.epoch, report: &r})
+}
+
 // deliver has message i arrive; it may stay to arrive again.
 func (w *world) deliver(i, most int, again bool) {
 	m := w.messages[i]
@@ -607,6 +643,8 @@ func (w *world) deliver(i, most int, again bool) {
 		w.alter(m)
 	case alterResponse:
 		w.altered(m)
+	case reportRequest:
+		w.ask(wire.NewReplicaReports(m.from, m.broker, []wire.ReplicaReport{*m.report}))
 	}
 }
 
@@ -616,6 +654,7 @@ func (w *world) crash(b *broker, keep int, hw int64) {
 		return
 	}
 	b.hw, b.clean = min(hw, int64(keep)), -1
+	b.status = wire.ReplicaUnverified
 	b.suspect, b.lost = true, b.lost || keep < len(b.log)
 	w.say("%d crashes and keeps %d of %d", b.id, keep, len(b.log))
 	b.truncate(keep, false)
