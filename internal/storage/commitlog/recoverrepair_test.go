@@ -282,3 +282,31 @@ func TestAChangedOffsetAtTheEndOfASegmentDoesNotHideOtherDamage(t *testing.T) {
 		})
 	}
 }
+
+func TestARaisedOffsetRightAfterDamageDoesNotMoveTheLogsEnd(t *testing.T) {
+	const offsetByte, recordByte = 4, 70
+
+	all, history := filledReplicas(t)
+	a, batchBytes := all[0], int64(len(history[0]))
+	for _, other := range all {
+		must(t, other.l.rollBefore(other.l.Bounds().End))
+	}
+	for range 4 {
+		history = append(history, replicate(all, batch(t, plain(), 1, 1, 10), 1))
+	}
+	must(t, a.l.Sync())
+
+	segments := a.l.Segments()
+	last := segments[len(segments)-1].Path
+	change(t, a.mem, last, recordByte, flip(0))
+	change(t, a.mem, last, batchBytes+offsetByte, flip(0))
+	a.restart(".summary", "klamm.journal", "klamm.recent")
+
+	if end := a.l.Bounds().End; end != int64(len(history)) {
+		t.Fatalf("the log ends at offset %d, and has the damage %v", end, a.l.Damage())
+	}
+	must(t, a.l.Repair(t.Context(), onlyDamage(t, a), []Source{sourceOf(all[1])}))
+	if !bytes.Equal(readAll(t, a.l), slices.Concat(history...)) {
+		t.Errorf("the log differs, and has the damage %v", a.l.Damage())
+	}
+}

@@ -278,6 +278,9 @@ func (w *walker) seek(most int64) (bool, error) {
 		}
 		if size, err := record.Peek(h); err == nil { // the length is right if a batch follows it
 			c, err := whole(w.pos + int64(size))
+			if err == nil { // no batch before it confirms its offset, so the next one must not contradict it
+				err = v.follows(c, -1)
+			}
 			if err == nil && !(w.facts.uncleaned && v.gapAfter(c)) { // the search below doubts such a batch
 				w.pos = v.pos
 				return true, nil
