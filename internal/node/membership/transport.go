@@ -67,6 +67,8 @@ type courier struct {
 	found     atomic.Pointer[string] // its address according to Find; nil for the one in the list of voters
 	messages  chan *raftpb.Message
 	snapshots chan *raftpb.Message
+	// supported says that the voter's release may vote for this one. It belongs to the goroutine of messages.
+	supported bool
 }
 
 // NewTransport returns the transport of a voter. listeners are the names under which voters may register the endpoint for
@@ -133,7 +135,13 @@ func (c *courier) run(queue chan *raftpb.Message, send func(context.Context, str
 			return
 		}
 		to := c.to.Load()
-		err := c.deliver(to, gather(m, queue), send)
+		batch, forVotes := gather(m, queue)
+		way := send
+		if forVotes {
+			way = c.sendIfSupported
+		}
+
+		err := c.deliver(to, batch, way)
 		if c.t.ctx.Err() != nil {
 			return
 		}
@@ -158,21 +166,21 @@ func (c *courier) run(queue chan *raftpb.Message, send func(context.Context, str
 	}
 }
 
-// gather returns a message and those that wait behind it, up to about batchBytes.
-func gather(m *raftpb.Message, queue chan *raftpb.Message) []wire.RaftRequestMessage {
-	var batch []wire.RaftRequestMessage
+// gather returns a message and those that wait behind it, up to about batchBytes, and whether one asks for a vote.
+func gather(m *raftpb.Message, queue chan *raftpb.Message) (batch []wire.RaftRequestMessage, forVotes bool) {
 	for size := 0; ; {
+		forVotes = forVotes || asksForVote(m)
 		if data, err := proto.Marshal(m); err == nil { // it always can be marshaled
 			batch = append(batch, wire.RaftRequestMessage{Data: data})
 			size += len(data)
 		}
 		if size >= batchBytes {
-			return batch
+			return batch, forVotes
 		}
 		select {
 		case m = <-queue:
 		default:
-			return batch
+			return batch, forVotes
 		}
 	}
 }

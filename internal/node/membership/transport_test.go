@@ -23,6 +23,7 @@ import (
 	"github.com/klamm/klamm/internal/cluster/quorum"
 	"github.com/klamm/klamm/internal/node/memnet"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/releases"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -31,13 +32,20 @@ func voterAt(n byte) quorum.Voter {
 	return quorum.Voter{ID: int32(n), Directory: wire.UUID{15: n}, Endpoints: []metadata.Endpoint{{Listener: "CONTROLLER", Host: string('0' + n), Port: 1}}}
 }
 
-// receiver is a table that has only Raft.
+// receiver is a table that has only Raft, and the versions of a release that is too old.
 type receiver struct {
 	t    *Transport
 	step func(*raftpb.Message)
 }
 
 func (r receiver) Lookup(_ string, key int16) *rpc.API {
+	if key == (*wire.ApiVersionsRequest)(nil).Key() {
+		return &rpc.API{Key: key, Name: "ApiVersions", Max: 3, Handle: func(_ context.Context, c *rpc.Call, p *rpc.Reply) {
+			a := wire.NewApiVersionsResponse()
+			a.ApiKeys = []wire.ApiVersionsResponseApiVersion{{ApiKey: key, MaxVersion: 3}}
+			p.Buf = a.Append(p.Buf, c.Header.Version)
+		}}
+	}
 	if key != (*wire.RaftRequest)(nil).Key() {
 		return nil
 	}
@@ -228,4 +236,20 @@ func TestThePartsOfTwoSnapshotsAreNotMixed(t *testing.T) {
 	if want := []string{"", "", "refused", "xy", "refused"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
+}
+
+func TestAVoterThatIsTooOldIsNotAskedForItsVote(t *testing.T) {
+	var got []raftpb.MessageType
+	step := func(m *raftpb.Message) { got = append(got, m.GetType()) }
+
+	couple(t, "cluster", step, func(t *testing.T, from *Transport, said *bytes.Buffer) {
+		for _, kind := range []raftpb.MessageType{raftpb.MsgPreVote, raftpb.MsgVote, raftpb.MsgHeartbeatResp} {
+			from.Send(voterAt(2), &raftpb.Message{Type: &kind})
+			synctest.Wait()
+		}
+
+		if !slices.Equal(got, []raftpb.MessageType{raftpb.MsgHeartbeatResp}) || !strings.Contains(said.String(), releases.Remedy) {
+			t.Errorf("it got %v, and the log says %s", got, said)
+		}
+	})
 }
