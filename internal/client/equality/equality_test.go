@@ -310,3 +310,21 @@ func TestRecordsInAPartitionThatTheSourceLacksAreADifference(t *testing.T) {
 	must(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: 1}).FirstErr())
 	expect(t, from, to, Options{}, "ahead - 0-0 (1 record)")
 }
+
+func TestAKeyThatTheSourceGetsAgainDuringTheComparisonIsNoDifference(t *testing.T) {
+	t.Parallel()
+	from, to := start(t), start(t)
+
+	// Compaction has removed the original of b, and so it does again after the first look for newer records.
+	from.create(t, "prices", compact, "a=1")
+	to.create(t, "prices", compact, "a=1 b=2")
+
+	var read atomic.Int64
+	writes := map[int64]string{1: "other=1", 4: "b=2"}
+	o := Options{Progress: func(records, _ int64) {
+		if script := writes[read.Add(records)]; records > 0 && script != "" {
+			from.write(t, "prices", script)
+		}
+	}}
+	expect(t, from, to, o, "same 2; shifted")
+}

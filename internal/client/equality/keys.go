@@ -15,6 +15,8 @@ const (
 	keysAtOnce = 400_000
 	// quietRounds is how many rounds without new records make a compacted partition worth reading again.
 	quietRounds = 5
+	// maxNewerReads limits how often a comparison follows a source that keeps growing.
+	maxNewerReads = 10
 )
 
 // latest has the last record of a key on each side.
@@ -186,18 +188,46 @@ func (k *keyComparison) settle(l latest) bool {
 }
 
 // settleNewer removes the keys whose copy is one of the records that the source has got since the start.
+//
+// Compaction may remove such a record before it is read, in favor of one behind the end that was located. So it reads on while
+// the source grows and some key has shown no newer record.
 func (k *keyComparison) settleNewer(ctx context.Context, w *window) error {
-	if len(w.keys) == 0 {
-		return nil
-	}
+	c, next := k.comparison, k.source.End
+	for range maxNewerReads {
+		if !w.hasUnexplained() {
+			return nil
+		}
 
+		spans, err := locate(ctx, c.from, []string{k.source.Topic})
+		if err != nil || int(k.source.Partition) >= len(spans) {
+			return err
+		}
+
+		newer := rest(spans[k.source.Partition], next)
+		if newer.End <= next {
+			return nil
+		}
+		if err := k.readNewer(ctx, w, newer); err != nil {
+			return err
+		}
+		next = newer.End
+	}
+	return nil
+}
+
+// hasUnexplained reports whether a key differs that the source is not known to have got again.
+func (w *window) hasUnexplained() bool {
+	for _, l := range w.keys {
+		if !l.rewritten {
+			return true
+		}
+	}
+	return false
+}
+
+func (k *keyComparison) readNewer(ctx context.Context, w *window, newer records.Span) error {
 	c := k.comparison
-	spans, err := locate(ctx, c.from, []string{k.source.Topic})
-	if err != nil || int(k.source.Partition) >= len(spans) {
-		return err
-	}
-
-	return c.scan(ctx, c.from, rest(spans[k.source.Partition], k.source.End), func(d digest) error {
+	return c.scan(ctx, c.from, newer, func(d digest) error {
 		switch l, differs := w.keys[d.key]; {
 		case !differs:
 		case l.hasCopied && k.matches(d, l.copied):
