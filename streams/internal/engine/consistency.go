@@ -96,12 +96,13 @@ func (s *session) checkChangelog(ctx context.Context, sl *slot, c *changelog, re
 }
 
 // lacksOffsets reports whether a task has lost its place in an input. An input without any offset is only new if the task still
-// has its offsets in the others, and this instance has never committed one for it.
+// has its offsets in the others, and this instance has never committed one for that partition. Another task may have
+// begun with a new topic while this one was restored.
 func (s *session) lacksOffsets(sl *slot) bool {
-	hasOthers, known := len(sl.ownOffsets()) > 0, s.in.identity.committedTopics()
+	hasOthers := len(sl.ownOffsets()) > 0
 
 	for topic, start := range sl.starts {
-		isNew := !start.committed && hasOthers && !slices.Contains(known, topic)
+		isNew := !start.committed && hasOthers && !s.in.identity.hasCommitted(topic, sl.id.Partition)
 		if !start.isOwn() && !isNew {
 			return true
 		}

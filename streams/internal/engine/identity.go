@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 )
@@ -16,7 +19,8 @@ const (
 	// processIDFile is next to the database, and holds processIDLength characters.
 	processIDFile   = "process-id"
 	processIDLength = 16
-	// committedFile has a line for each topic for which the instance has committed an offset.
+	// committedFile has a line TOPIC for each topic for which the instance has committed an offset, and TOPIC/N for each such
+	// partition.
 	committedFile = "committed"
 )
 
@@ -26,8 +30,9 @@ type identity struct {
 	// id lets an instance abort its own open transactions and replace its own members at once after a crash.
 	id string
 
-	mu        sync.Mutex // guards committed
-	committed []string   // the topics of committedFile
+	mu sync.Mutex // guards committed
+	// committed has the topics of committedFile with their partitions. A topic without any stands for all of them.
+	committed map[string]map[int32]bool
 }
 
 // load reads the identity, or creates one.
@@ -36,8 +41,13 @@ func (i *identity) load() error {
 		return i.renew()
 	}
 
-	if topics, err := os.ReadFile(filepath.Join(i.dir, committedFile)); err == nil {
-		i.committed = strings.Fields(string(topics))
+	lines, _ := os.ReadFile(filepath.Join(i.dir, committedFile)) // a new instance has none
+	for line := range strings.FieldsSeq(string(lines)) {
+		topic, number, _ := strings.Cut(line, "/")
+		partitions := i.partitionsOf(topic)
+		if n, err := strconv.ParseInt(number, 10, 32); err == nil {
+			partitions[int32(n)] = true
+		}
 	}
 
 	stored, err := os.ReadFile(filepath.Join(i.dir, processIDFile))
@@ -59,25 +69,52 @@ func (i *identity) renew() error {
 	return os.WriteFile(filepath.Join(i.dir, processIDFile), []byte(i.id), 0o600)
 }
 
+// partitionsOf returns the entry of a topic in committed, which it creates if need be.
+func (i *identity) partitionsOf(topic string) map[int32]bool {
+	if i.committed == nil {
+		i.committed = map[string]map[int32]bool{}
+	}
+	if i.committed[topic] == nil {
+		i.committed[topic] = map[int32]bool{}
+	}
+	return i.committed[topic]
+}
+
 // committedTopics returns the topics for which the instance has ever committed an offset.
 func (i *identity) committedTopics() []string {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 
-	return slices.Clone(i.committed)
+	return slices.Collect(maps.Keys(i.committed))
 }
 
-func (i *identity) noteCommit(topic string) {
+// hasCommitted reports whether the instance has ever committed an offset for a partition.
+func (i *identity) hasCommitted(topic string, partition int32) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 
-	if slices.Contains(i.committed, topic) {
+	partitions, known := i.committed[topic]
+	return partitions[partition] || known && len(partitions) == 0
+}
+
+func (i *identity) noteCommit(topic string, partition int32) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+
+	partitions := i.partitionsOf(topic)
+	if partitions[partition] {
 		return
 	}
 
-	i.committed = append(i.committed, topic)
-	if i.dir != "" { // the file only serves a warning, so an error does not matter
-		_ = os.WriteFile(filepath.Join(i.dir, committedFile), []byte(strings.Join(i.committed, "\n")), 0o600)
+	partitions[partition] = true
+	if i.dir == "" {
+		return
+	}
+
+	// Without the file, the instance only knows as little as a new one.
+	if f, err := os.OpenFile(filepath.Join(i.dir, committedFile), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600); err == nil {
+		_, _ = fmt.Fprintf(f, "\n%[1]s\n%[1]s/%d", topic, partition)
+		_ = f.Close()
 	}
 }
 

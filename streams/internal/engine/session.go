@@ -383,7 +383,7 @@ func (s *session) commit() (err error) {
 		for _, in := range sl.inputs {
 			in.committed = in.Position
 			if in.Position >= 0 && in.Source.Pattern == nil {
-				s.in.identity.noteCommit(in.Topic)
+				s.in.identity.noteCommit(in.Topic, sl.id.Partition)
 			}
 		}
 	}
