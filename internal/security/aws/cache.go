@@ -3,6 +3,7 @@ package aws
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 )
@@ -69,6 +70,9 @@ func (c *cache) refresh(ctx context.Context, old Credentials, lookUp Provider) (
 	defer cancel()
 
 	found, err := lookUp(limited)
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		err = fmt.Errorf("neither a service nor credential_process may take more than %s: %w", timeout, err)
+	}
 	if err == nil && (found.AccessKeyID == "" || found.SecretAccessKey == "") {
 		err = errors.New("the access key or the secret key is missing")
 	}
