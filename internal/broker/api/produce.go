@@ -364,7 +364,9 @@ func (api *produceAPI) answerProduce(s *scratch, h *produceHead, slots []slot, c
 				if park == nil {
 					park = api.newParked()
 				}
-				park.waits = append(park.waits, produceWait{partition: l.partition, last: e.LastOffset, truncations: l.produced.Truncations, place: i, code: w.Len() + 4})
+				park.waits = append(park.waits, produceWait{
+					partition: l.partition, last: e.LastOffset, truncations: l.produced.Truncations, place: i, code: w.Len() + 4,
+				})
 			}
 		} else {
 			if !l.mirrored {

@@ -506,7 +506,9 @@ func TestRandomClusterKeepsItsInvariants(t *testing.T) {
 			c.check(m, before, lost)
 		}
 		c.checkRecovery(m)
-		handovers, clean, unclean = handovers+m.handovers, clean+m.clean, unclean+m.unclean
+		handovers += m.handovers
+		clean += m.clean
+		unclean += m.unclean
 	}
 
 	t.Logf("%d handovers, %d clean and %d unclean elections without a leader", handovers, clean, unclean)

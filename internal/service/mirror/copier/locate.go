@@ -213,7 +213,7 @@ func (p *partition) load(m *mirrors.Stored, status *mirrors.Status) error {
 	return nil
 }
 
-// storedComplete returns the latest time of which the stored state says that everything from before it is copied.
+// storedComplete returns the latest time up to which everything is copied, according to the stored state.
 func (p *partition) storedComplete(status *mirrors.Status) time.Time {
 	complete := p.topic.Since
 	if complete.IsZero() {

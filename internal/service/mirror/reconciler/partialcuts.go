@@ -34,9 +34,9 @@ const (
 //
 //   - If a transaction wrote orders 99 and invoices 79, a cut with invoices at 50 would have half of it. If one read invoices 79
 //     and wrote orders 99, the standby would have a result without its input. In both cases the cut must wait.
-//   - Without transactions, a group may have read orders up to 100 and written invoices 50 to 79. With its offset of 100, it would
-//     never write those again after a failover. Nothing says which groups write to invoices, so all groups without transactions
-//     keep the offsets of the last whole cut, and repeat work instead; see groupsToStore.
+//   - Without transactions, a group may have read orders up to 100 and written invoices 50 to 79. With its offset of 100, it
+//     would never write those again after a failover. Nothing says which groups write to invoices, so all groups without
+//     transactions keep the offsets of the last whole cut, and repeat work instead; see groupsToStore.
 func (c *cutTaker) leaveOutLagging(ctx context.Context) error {
 	var stored mirrors.CommonCut
 	storedEnds := map[string][]int64{}
