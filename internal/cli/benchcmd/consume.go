@@ -86,11 +86,13 @@ func (l *load) read(ctx context.Context, a *app.App, cl *client.Client, partitio
 	var count, size atomic.Int64
 	var failed atomic.Pointer[error]
 	progress := a.Progress("consuming", most)
+	o := records.ReadOptions{PartitionBytes: int32(max(1<<20, 2*l.bytes)), Progress: progress.Add}
+	o.SkipDeleted = true // the rate counts only the records that arrive
 	var wg sync.WaitGroup
 	for _, share := range shares {
 		wg.Go(func() {
 			bytes := int64(0)
-			err := records.Read(stop, cl, share, records.ReadOptions{PartitionBytes: int32(max(1<<20, 2*l.bytes)), Progress: progress.Add}, func(rec *kgo.Record) error {
+			err := records.Read(stop, cl, share, o, func(rec *kgo.Record) error {
 				if count.Add(1) > most {
 					return records.ErrStop
 				}

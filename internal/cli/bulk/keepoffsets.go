@@ -122,6 +122,9 @@ func (r *replaying) replayKept(ctx context.Context, other *app.App, to *client.C
 	// The last record that the topic has is read again, and compared.
 	for n := range r.spans {
 		s := &r.spans[n]
+		if k.parts[s.Partition].last != nil {
+			r.continues(s, k.parts[s.Partition].end, s.End)
+		}
 		s.Start = min(max(s.Start, k.parts[s.Partition].end-1), s.End)
 	}
 

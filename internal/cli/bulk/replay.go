@@ -272,6 +272,9 @@ func (r *replaying) goOn() (over bool, err error) {
 			continue
 		}
 		s.End = min(max(end, s.First), s.Next)
+		if next := r.note.Next[s.Partition]; next > 0 {
+			r.continues(s, next, end)
+		}
 		s.Start = min(max(s.Start, r.note.Next[s.Partition]), s.End)
 	}
 	r.Say("continuing at the position in %s", r.state)
@@ -347,7 +350,7 @@ func (r *replaying) report(records, bytes int64, began time.Time) error {
 		sayFailures(r.App, r.match)
 	}
 	r.Say("copied to %s: %s", r.to, app.Summary(records, bytes, "", time.Since(began)))
-	return r.Skips.Failure()
+	return r.incomplete()
 }
 
 // sent marks a record as sent.

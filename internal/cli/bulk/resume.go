@@ -30,6 +30,7 @@ func (e *exporting) continueFile(ctx context.Context, f *exportFile) error {
 		span := &e.spans[i]
 		e.checkStart(f, *span)
 		span.Start = min(max(span.Start, f.next(span.Partition)), span.End)
+		span.Pinned = f.whole > 0 || f.earlier.Partitions > 0
 	}
 
 	if e.description.effective().compacts() || f.earlier.effective().compacts() {

@@ -238,3 +238,23 @@ func TestAnExportOfAnEarlierReleaseIsImportedAndResumed(t *testing.T) {
 	b.expect(t, app.ExitOK, ": 1 record ", "", "topic export orders --binary --resume --file "+file)
 	b.expect(t, app.ExitOK, ": 4 records", "", "topic import copy --file "+file)
 }
+
+func TestAResumedReplayNamesRecordsThatWereDeletedInBetween(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t)
+	b.create(t, "a", 1, nil)
+	last := b.put(t, "a", "a=1", "b=2", "c=3", "d=4")
+
+	state := filepath.Join(t.TempDir(), "state")
+	replay := "topic replay a b --state " + state
+	b.expect(t, app.ExitOK, "4 records", "", replay)
+
+	var interrupted replayed
+	_, err := readNote(state, &interrupted)
+	interrupted.Done = false
+	interrupted.Next[0] = 1
+	must(t, err, writeNote(state, interrupted))
+
+	b.trim(t, "a", last)
+	b.expect(t, app.ExitPartly, "offsets 1 to 2 of a partition 0 were deleted", "", replay)
+}

@@ -91,6 +91,7 @@ func (s *scan) pick(ctx context.Context, n int64, random *rand.Rand) ([]*kgo.Rec
 		}
 	}
 	s.spans, s.o.PartitionBytes = places, 1
+	s.o.SkipDeleted = true
 	var got []*kgo.Record
 	err := s.run(ctx, func(r *kgo.Record) error { got = append(got, r); return nil })
 	slices.SortFunc(got, func(x, y *kgo.Record) int {

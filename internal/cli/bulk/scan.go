@@ -33,7 +33,8 @@ type scan struct {
 	cl          *client.Client
 	spans       []records.Span
 	o           records.ReadOptions
-	read, bytes int64 // set by run
+	read, bytes int64    // set by run
+	missed      []string // what was deleted since an earlier run
 }
 
 // newScan adds the flags for a range to a command. flag is the name of the flag for the range itself, and label is the
@@ -81,8 +82,34 @@ func (s *scan) noteHeld() {
 	}
 }
 
+// continues says that an earlier run has read a span's partition up to next, and was to stop at end.
+func (s *scan) continues(span *records.Span, next, end int64) {
+	span.Pinned = true
+
+	if start := min(span.First, end); next < start {
+		gap := records.DeletedError{Topic: span.Topic, Partition: span.Partition, First: next, Last: start - 1}
+		s.missed = append(s.missed, gap.Error())
+	}
+}
+
+// missedFailure returns the failure for the records that were deleted between two runs, or nil.
+func (s *scan) missedFailure() error {
+	if len(s.missed) == 0 {
+		return nil
+	}
+
+	return &failure.Error{
+		Code: failure.CodePartly,
+		What: "the copy lacks records",
+		Why:  humanize.Some(s.missed, 3, "and more"),
+		Try:  "if retention deleted them, let the topic keep records for longer",
+	}
+}
+
 // incomplete returns the failure for the records that were left out, or nil. Call it after run.
-func (s *scan) incomplete() error { return cmp.Or(s.offline.Failure(), s.Skips.Failure()) }
+func (s *scan) incomplete() error {
+	return cmp.Or(s.offline.Failure(), s.missedFailure(), s.Skips.Failure())
+}
 
 // run reads the spans. An interrupt is a failure, because the result is incomplete.
 func (s *scan) run(ctx context.Context, each func(*kgo.Record) error) error {

@@ -97,6 +97,7 @@ func (e *exporting) readKeys(ctx context.Context, f *exportFile, hash keyHash) (
 
 		stored[span.Partition] = &storedKeys{start: span.First, tombstones: map[uint64]int64{}}
 		span.Start, span.End = span.First, span.Next
+		span.Pinned = true // or the keys before a later start would look deleted
 		spans = append(spans, span)
 	}
 

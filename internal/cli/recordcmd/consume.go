@@ -283,6 +283,7 @@ func (o *consuming) alone(ctx context.Context, c *cobra.Command, topics []string
 	}
 	opts := records.ReadOptions{Committed: committed, Limit: o.count, Idle: sink.Flush, Note: a.Say, Skips: &o.Skips}
 	opts.NoSecrets = !o.ShowSecrets
+	opts.SkipDeleted = true // as Kafka's consumers do; Note says so
 	if o.span.To == nil {
 		opts.Grow = func(ctx context.Context) ([]records.Span, error) { return o.grown(ctx, cl, named, match) }
 	}

@@ -205,6 +205,7 @@ func (c *cluster) firstRecords(ctx context.Context, spans []records.Span, o reco
 
 	found = firstRecords{}
 	o.PartitionBytes = 32 << 10
+	o.SkipDeleted = true
 	err := records.Read(ctx, c.cl, slices.Compact(spans), o, func(r *kgo.Record) error {
 		p := Partition{r.Topic, r.Partition}
 		found[p] = append(found[p], firstRecord{place{r.Offset, r.Timestamp.UnixMilli()}, r.Attrs.IsTransactional()})

@@ -77,6 +77,7 @@ func Paces(ctx context.Context, cl *client.Client, names []string) map[string]*P
 	}
 
 	query.Committed = true
+	query.SkipDeleted = true
 	_ = records.Scan(ctx, cl, query, func(r *kgo.Record) error {
 		if of := paces[groupOfKey(r.Key)]; of != nil && len(r.Key) >= 2 {
 			of.add(r)

@@ -415,7 +415,8 @@ func (c *cluster) lastRead(ctx context.Context, offsets []Committed) (map[positi
 	defer cancel()
 
 	checksums := map[position]string{}
-	_ = records.Read(ctx, c.cl, spans, records.ReadOptions{Control: true, PartitionBytes: 1}, func(r *kgo.Record) error {
+	options := records.ReadOptions{Control: true, PartitionBytes: 1, SkipDeleted: true}
+	_ = records.Read(ctx, c.cl, spans, options, func(r *kgo.Record) error {
 		checksums[position{Partition{r.Topic, r.Partition}, r.Offset + 1}] = fmt.Sprintf("%08x", records.Checksum(r))
 		return nil
 	})

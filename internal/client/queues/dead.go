@@ -54,6 +54,7 @@ func ListDead(ctx context.Context, cl *client.Client, name string, limit int) (j
 	}
 
 	o := records.ReadOptions{Committed: true, Filter: letters.isOwn}
+	o.SkipDeleted = true // a job that somebody retries or discards meanwhile is no longer dead
 	if limit > 0 {
 		o.Limit = int64(limit) + 1
 	}

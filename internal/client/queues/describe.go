@@ -261,7 +261,8 @@ func countJobs(ctx context.Context, cl *client.Client, spans []records.Span) (jo
 	}
 
 	offsets := records.Total(spans)
-	if offsets > maxCounted || offsets > 0 && records.Read(ctx, cl, spans, records.ReadOptions{Committed: true}, count) != nil {
+	o := records.ReadOptions{Committed: true, SkipDeleted: true} // a job that was trimmed no longer waits
+	if offsets > maxCounted || offsets > 0 && records.Read(ctx, cl, spans, o, count) != nil {
 		return offsets, false
 	}
 

@@ -41,7 +41,7 @@ type BrowseOptions struct {
 
 // Browse passes up to Limit selected records to each, in order. All spans must be bounded and belong to one topic, with at most one
 // for each partition. To get the next page, pass rest to another call. Browse reads little beyond the records that it returns, so it
-// finds the newest records of a large topic quickly.
+// finds the newest records of a large topic quickly. It always continues after deleted records, and reports them to Note.
 func Browse(ctx context.Context, cl *client.Client, spans []Span, o BrowseOptions, each func(*kgo.Record) error) (rest []Span, err error) {
 	ctx, account := budget.Scope(ctx)
 	defer account.Close()
@@ -149,6 +149,7 @@ func (b *browser) read(ctx context.Context, cl *client.Client, lanes []*lane, si
 	})
 	o := b.o.ReadOptions
 	o.Limit, o.Idle, o.Filter = 0, nil, b.filter
+	o.SkipDeleted = true
 	err := Read(ctx, cl, windows, o, func(r *kgo.Record) error {
 		l := b.byIndex[r.Partition]
 		if int64(len(l.found)) == b.left { // going backwards, the last ones count

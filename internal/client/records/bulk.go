@@ -63,7 +63,8 @@ type load struct {
 	memory    budget.Reservation
 }
 
-// readInBulk moves the start of each span past the records that it has passed to each. It returns only each's error.
+// readInBulk moves the start of each span past the records that it has passed to each, and pins it there. It returns only
+// each's error.
 func readInBulk(ctx context.Context, cl *client.Client, spans []Span, each func([]*kgo.Record) error) error {
 	ctx, account := budget.Scope(ctx)
 	defer account.Close()
@@ -110,6 +111,7 @@ func readInBulk(ctx context.Context, cl *client.Client, spans []Span, each func(
 			if err := each(l.pointers); err != nil {
 				return err
 			}
+			spans[l.span].Pinned = true
 		}
 
 		spans[l.span].Start = min(l.next, spans[l.span].End)

@@ -29,12 +29,7 @@ func (r *reader) failed(ctx context.Context, p *partition, at int64, err error) 
 	here := logOffset{cl: r.cl, topic: p.topic, partition: p.index, offset: at}
 
 	if trimmed, ok := errors.AsType[*fetch.TrimmedError](err); ok {
-		if next := p.spans[0].Start; next < trimmed.Start {
-			r.note("offsets %d to %d of %s partition %d were deleted before they could be read",
-				next, trimmed.Start-1, p.topic, p.index)
-		}
-		p.moveTo(trimmed.Start)
-		return nil
+		return r.trimmed(ctx, p, trimmed.Start)
 	}
 
 	if truncated, ok := errors.AsType[*fetch.TruncatedError](err); ok {

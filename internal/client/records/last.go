@@ -38,7 +38,7 @@ func lastOffsets(ctx context.Context, cl *client.Client, spans []Span, n int64, 
 	}
 
 	// A record that cannot be read is reported by the read that follows, which knows whether the user wants to skip it.
-	o := ReadOptions{Committed: committed, Skips: &Skips{Allowed: true}}
+	o := ReadOptions{Committed: committed, Skips: &Skips{Allowed: true}, SkipDeleted: true}
 	searchOf := func(r *kgo.Record) *lookBack {
 		return byPartition[kadm.Partition{Topic: r.Topic, Partition: r.Partition}]
 	}

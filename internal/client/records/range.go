@@ -180,6 +180,9 @@ type Span struct {
 	First, Next int64
 	// Held is how many offsets of the range the span lacks, because they are in or after an open transaction.
 	Held int64
+	// Pinned says that Start may not move with the start of the log, for example because the span continues an earlier
+	// read. See DeletedError.
+	Pinned bool
 }
 
 func (s Span) key() kadm.Partition { return kadm.Partition{Topic: s.Topic, Partition: s.Partition} }

@@ -36,6 +36,9 @@ type ReadOptions struct {
 	PartitionBytes int32
 	// Skips says whether to continue after records that cannot be read. Nil means no.
 	Skips *Skips
+	// SkipDeleted continues after records that were deleted before they could be read, instead of returning a DeletedError.
+	// It is for callers that show Note's messages to their users, and for those that only sample or look up records.
+	SkipDeleted bool
 	// Progress counts all records, selected or not. It may be nil.
 	Progress func(records, bytes int64)
 	// Idle is called after all records that have arrived were passed on, to flush output. It may be nil.
@@ -107,6 +110,8 @@ func Scan(ctx context.Context, cl *client.Client, q Query, each func(*kgo.Record
 
 // Read passes the records of spans to each, one after another and in order within a partition. Several spans of a
 // partition are read in turn, and no record is read twice.
+//
+// If retention or a trim overtakes the read, it returns a *DeletedError.
 //
 // Read returns after the last span or Limit records, when each returns an error, or with ctx's error when ctx ends. If a
 // topic is deleted in the meantime, Read returns an error after reading the others. Records belong to each. If ctx has a memory

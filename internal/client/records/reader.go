@@ -63,6 +63,8 @@ type partition struct {
 	// resume is where the cursor continues once decode has returned. Its errors about earlier offsets have been dealt with.
 	resume int64
 	reopen bool // the cursor has to be replaced then
+	// hasPassed says that the caller has got a record of the partition.
+	hasPassed bool
 
 	// decode uses these while pass runs.
 	cursor *fetch.Cursor // nil until reposition opens it
@@ -398,6 +400,7 @@ func (r *reader) pass(ctx context.Context, c chunk) error {
 			continue
 		}
 
+		p.hasPassed = true
 		if err := r.each(rec); err != nil {
 			return err
 		}

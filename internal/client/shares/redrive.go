@@ -379,7 +379,9 @@ func (d *redrive) fetch(ctx context.Context) error {
 		}
 		merged = append(merged, s)
 	}
-	return records.Read(ctx, d.cl, merged, records.ReadOptions{PartitionBytes: 64 << 10}, func(r *kgo.Record) error {
+
+	o := records.ReadOptions{PartitionBytes: 64 << 10, SkipDeleted: true} // the caller reports each letter without a record
+	return records.Read(ctx, d.cl, merged, o, func(r *kgo.Record) error {
 		for _, l := range wanted[place{r.Topic, r.Partition, r.Offset}] {
 			if l.refersTo(r) {
 				l.record = r

@@ -194,6 +194,7 @@ func (v *viewer) sendTail(ctx context.Context) error {
 		return spans, err
 	}
 	o := records.ReadOptions{Committed: v.committed, NoSecrets: true, Filter: v.filter()}
+	o.SkipDeleted = true // the tail shows only the newest records anyway
 	o.Grow = v.offline.Grow(v.client, records.Last(0).From, v.committed, added)
 
 	t := tail{account: budget.FromContext(ctx)}

@@ -271,8 +271,9 @@ func (f *feed) read(ctx context.Context, from positions) error {
 	}
 
 	options := records.ReadOptions{
-		Committed: f.committed,
-		Note:      f.note,
+		Committed:   f.committed,
+		Note:        f.note,
+		SkipDeleted: true,
 		Idle: func() error {
 			f.changed.raise()
 			return nil

@@ -123,6 +123,7 @@ func (p *pusher) inPieces(rest records.Span, pieceBytes int) func() *kgo.Record 
 		return p.cluster.Read(p.ctx, []records.Span{rest}, func(r *kgo.Record) error {
 			piece = append(piece, records.Detach(r))
 			rest.Start = r.Offset + 1
+			rest.Pinned = true
 
 			size += recordOverhead + int(records.Size(r))
 			if size >= pieceBytes {

@@ -65,7 +65,8 @@ type Cluster interface {
 	Spans(ctx context.Context, topic string, b exec.Bounds) ([]records.Span, error)
 	// Cut returns the committed records of all partitions of some topics, as of one moment; see records.ResolveCut.
 	Cut(ctx context.Context, topics []string) ([]records.Span, error)
-	// Read passes the committed records of spans to each, until that returns an error, which Read returns.
+	// Read passes the committed records of spans to each, until that returns an error, which Read returns. If a
+	// deletion overtakes it, its error wraps a *records.DeletedError.
 	Read(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error
 	// ReadWithMarkers is Read that also passes the records that end transactions, so that each can tell how far it has come.
 	ReadWithMarkers(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error
@@ -299,7 +300,8 @@ func (r remote) IsCompacted(ctx context.Context, span records.Span) (hasGap bool
 	}
 
 	next := span.Start
-	err = records.Read(ctx, r.client, []records.Span{span}, records.ReadOptions{Control: true}, func(record *kgo.Record) error {
+	o := records.ReadOptions{Control: true, SkipDeleted: true}
+	err = records.Read(ctx, r.client, []records.Span{span}, o, func(record *kgo.Record) error {
 		if record.Offset > next {
 			return records.ErrStop
 		}
@@ -328,9 +330,13 @@ func (r remote) ReadBatches(ctx context.Context, spans []records.Span, each func
 
 // readError returns the error with which the caller has stopped a read as it is, and explains any other.
 func readError(ctx context.Context, spans []records.Span, stopped, err error) error {
+	deleted, isDeleted := errors.AsType[*records.DeletedError](err)
+
 	switch {
 	case stopped != nil || ctx.Err() != nil:
 		return errors.Join(stopped, ctx.Err())
+	case isDeleted:
+		return sqlstate.ObjectNotInPrerequisiteState.Errorf("the result would lack rows, because %w; %s", deleted, deleted.Remedy())
 	case err != nil:
 		return explain(err, "read", spans[0].Topic)
 	}

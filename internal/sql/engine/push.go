@@ -183,6 +183,7 @@ func (p *pusher) follow() error {
 		}
 		for _, s := range backlog {
 			s.Start, s.End = s.End, records.Open
+			s.Pinned = true
 			spans = append(spans, s)
 		}
 	}

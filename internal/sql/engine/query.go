@@ -117,6 +117,7 @@ func (x *selects) query(s *syntax.Select) (Result, error) {
 			return nil, err
 		}
 	}
+	pinWholeTables(x.ctx, x.Cluster, p, q.spans)
 
 	return q, nil
 }

@@ -202,8 +202,17 @@ func (x *resolver) sample(whole []records.Span, account *budget.Account) (sample
 		}
 		return nil
 	}
-	if err = x.Cluster.Read(x.ctx, spans, collect); err == nil && len(sampled) == 0 {
-		err = x.Cluster.Read(x.ctx, whole, collect) // compaction or aborted transactions have emptied both ends
+	read := func(spans []records.Span) error {
+		for {
+			sampled, size = nil, 0
+			err := x.Cluster.Read(x.ctx, spans, collect)
+			if _, isOvertaken := errors.AsType[*records.DeletedError](err); !isOvertaken {
+				return err
+			}
+		}
+	}
+	if err = read(spans); err == nil && len(sampled) == 0 {
+		err = read(whole) // compaction or aborted transactions have emptied both ends
 	}
 	if err != nil && !errors.Is(err, exec.ErrLimit) {
 		return nil, err

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/sql/exec"
 	"github.com/klamm/klamm/internal/sql/plan"
@@ -67,6 +69,43 @@ func checkWhole(ctx context.Context, cluster Cluster, tables []*plan.Source, spa
 	}
 
 	return nil
+}
+
+// pinWholeTables keeps a push query from starting later in a table that loses records after checkTablesAreWhole.
+func pinWholeTables(ctx context.Context, cluster Cluster, p *plan.Plan, spans map[string][]records.Span) {
+	for _, table := range wholeTables(p) {
+		if losesRows(ctx, cluster, table) {
+			spans[table.Topic] = records.Pin(spans[table.Topic])
+		}
+	}
+}
+
+// ReadBatches implements exec.Topics. A read starts later if the log does by then, so a table whose first records have not
+// arrived is checked again.
+func (t *pullTopics) ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error {
+	if len(spans) == 0 || !slices.ContainsFunc(t.tables, func(s *plan.Source) bool { return s.Topic == spans[0].Topic }) {
+		return t.Cluster.ReadBatches(ctx, spans, each)
+	}
+
+	awaited := map[int32]int64{}
+	for _, s := range spans {
+		if s.Start < s.End && !s.Pinned {
+			awaited[s.Partition] = s.Start
+		}
+	}
+
+	err := t.Cluster.ReadBatches(ctx, spans, func(batch []*kgo.Record) error {
+		if first := batch[0]; first.Offset == awaited[first.Partition] {
+			delete(awaited, first.Partition)
+		}
+		return each(batch)
+	})
+	if err != nil || len(awaited) == 0 {
+		return err
+	}
+
+	_, err = t.Spans(ctx, spans[0].Topic, exec.Everything())
+	return err
 }
 
 // losesRows reports whether a table loses rows with its oldest records. Compaction also moves the start of a log, but only past

@@ -275,6 +275,7 @@ func (p *puller) catchUp(t *cachedTable, s *plan.Source, spans []records.Span) e
 	missing := slices.Clone(spans)
 	for i, span := range missing {
 		missing[i].Start = min(max(span.Start, t.next[span.Partition]), span.End)
+		missing[i].Pinned = span.Pinned || missing[i].Start > span.Start
 	}
 	if err := p.topics.Read(p.ctx, missing, func(record *kgo.Record) error { return p.copyRecord(t, r, record) }); err != nil {
 		return err

@@ -44,6 +44,10 @@ func (s *snapshot) Spans(ctx context.Context, topic string, b Bounds) (spans []r
 	}
 
 	whole := s.cut[topic]
+	isShared := s.reads[topic] > 1 // all steps must start at the same records
+	if isShared {
+		whole = records.Pin(whole)
+	}
 	if b.Times == Everything().Times {
 		return b.Clip(slices.Clone(whole)), nil
 	}
@@ -58,6 +62,7 @@ func (s *snapshot) Spans(ctx context.Context, topic string, b Bounds) (spans []r
 
 		span.End = min(span.End, whole[i].End)
 		span.Start = min(span.Start, span.End)
+		span.Pinned = isShared
 		spans = append(spans, span)
 	}
 	return spans, err

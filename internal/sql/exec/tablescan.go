@@ -222,7 +222,7 @@ func (t *tableScan) dropOvertaken(spans []records.Span) error {
 
 // eachOrigin reads the records again, and passes each readable one with a key after setting its id.
 func (t *tableScan) eachOrigin(spans []records.Span, each func(*kgo.Record) error) error {
-	return t.topics.Read(t.ctx, spans, func(record *kgo.Record) error {
+	return t.topics.Read(t.ctx, records.Pin(spans), func(record *kgo.Record) error {
 		d, err := t.decodeQuietly(t.reader, record)
 		if err != nil || d.fault != nil || record.Key == nil {
 			return err
