@@ -238,7 +238,7 @@ func (o *consuming) run(c *cobra.Command, flags *FormFlags, topics []string) err
 		if errors.As(err, &f) {
 			return f
 		}
-		return failure.Wrap(err, "could not read the rest of %s", strings.Join(topics, ", "))
+		return records.WrapRead(err, topics, "could not read the rest of %s", strings.Join(topics, ", "))
 	}
 	a.Say("%s", app.Summary(sink.Records, sink.Bytes, "", time.Since(began)))
 	return cmp.Or(o.Skips.Failure(), o.decoding.Failure())

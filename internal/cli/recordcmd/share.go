@@ -40,7 +40,7 @@ func (o *consuming) asWorker(ctx context.Context, c *cobra.Command, topics []str
 	defer cancel()
 	member, err := sharemember.Join(joining, cl.Client, sharemember.Options{Group: o.share, Topics: topics})
 	if err != nil && ctx.Err() == nil {
-		return failure.Wrap(err, "could not join share group %s", o.share)
+		return records.WrapRead(err, topics, "could not join share group %s", o.share)
 	} else if err != nil {
 		return nil
 	}

@@ -41,7 +41,9 @@ func (at logOffset) couldNotRead() string {
 	return fmt.Sprintf("could not read partition %d of %s from offset %d", at.partition, at.topic, at.offset)
 }
 
-func (at logOffset) wrap(err error) error { return failure.Wrap(err, "%s", at.couldNotRead()) }
+func (at logOffset) wrap(err error) error {
+	return WrapRead(err, []string{at.topic}, "%s", at.couldNotRead())
+}
 
 // unreadable returns the failure for records that exist, and cannot be read.
 func (at logOffset) unreadable(why error) *failure.Error {

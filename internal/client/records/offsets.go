@@ -129,7 +129,8 @@ func everywhere(ctx context.Context, cl *client.Client, spans []Span, list liste
 			case !ok:
 				missing = cmp.Or(missing, err, error(kerr.LeaderNotAvailable))
 			case o.Err != nil && !kerr.IsRetriable(o.Err):
-				return nil, failure.Wrap(o.Err, "could not read the offsets of partition %d of %s", s.Partition, s.Topic)
+				return nil, WrapRead(o.Err, []string{s.Topic}, "could not read the offsets of partition %d of %s",
+					s.Partition, s.Topic)
 			case o.Err != nil:
 				missing = cmp.Or(missing, o.Err)
 			}

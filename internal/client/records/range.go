@@ -343,11 +343,11 @@ func LookUp(ctx context.Context, cl *client.Client, topics []string) (kadm.Topic
 		details, err = cl.Admin.ListTopicsWithInternal(ctx, topics...)
 	}
 	if err != nil {
-		return nil, failure.Wrap(err, "could not look up the topics")
+		return nil, WrapRead(err, topics, "could not look up the topics")
 	}
 	for _, t := range topics {
 		if d, ok := details[t]; !ok || d.Err != nil {
-			f := failure.Wrap(d.Err, "could not read topic %s", t)
+			f := WrapRead(d.Err, []string{t}, "could not read topic %s", t)
 			if f.Code == failure.CodeNotFound {
 				f = client.MissingTopic(ctx, cl, t)
 			}

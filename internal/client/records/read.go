@@ -130,7 +130,7 @@ func Readable(ctx context.Context, spans []Span) (readable []Span, err error) {
 
 	for _, s := range spans {
 		if refusal := refusals[s.Topic]; refusal != nil {
-			err = failure.Wrap(refusal, "could not read topic %s", s.Topic)
+			err = WrapRead(refusal, []string{s.Topic}, "could not read topic %s", s.Topic)
 		} else {
 			readable = append(readable, s)
 		}
