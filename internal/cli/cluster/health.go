@@ -144,7 +144,11 @@ func sum(a *app.App, checks health.Report) {
 	}
 
 	if i := slices.IndexFunc(checks, func(k health.Result) bool { return k.Status == health.StatusWarning }); i >= 0 {
-		a.Say("healthy, with a warning: %s; try: %s", text.Visible(checks[i].Headline()), text.Visible(checks[i].Try))
+		verdict := "healthy, with a warning"
+		if len(unknown) > 0 { // those checks may hide a failure
+			verdict = "warning"
+		}
+		a.Say("%s: %s; try: %s", verdict, text.Visible(checks[i].Headline()), text.Visible(checks[i].Try))
 	}
 	if len(unknown) > 0 {
 		a.Say("no check has failed, but %s %s unknown", humanize.List(unknown), humanize.Pick(len(unknown), "is", "are"))

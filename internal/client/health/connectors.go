@@ -68,7 +68,7 @@ func (s *Cluster) findConnectors(ctx context.Context, cl *client.Client, found *
 			c.unknown = cmp.Or(c.unknown, &gap{what: what, try: h.remedy()})
 		default:
 			what := "a worker does not report on " + nameSlots(slots) + ", so failures would not show"
-			c.unknown = cmp.Or(c.unknown, &gap{what: what, try: allowReports})
+			c.unknown = cmp.Or(c.unknown, found.unreported(what))
 		}
 	}
 

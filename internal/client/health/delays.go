@@ -49,6 +49,9 @@ func (s *Cluster) checkDelayTopics(ctx context.Context, cl *client.Client, read 
 			worst = result
 		}
 	}
+	if worst.Try == allowReports {
+		worst = read().unreported(worst.Detail).result(DelayTopics)
+	}
 
 	return []Result{worst}
 }

@@ -30,6 +30,8 @@ type queryFacts struct {
 	states  []QueryState // one for each query and each server that reports it
 	unrun   []string     // queries whose groups have no members
 	unknown *gap
+	// hasServer says that a server runs beside a broker, and has no report.
+	hasServer bool
 }
 
 // findQueries takes what the servers say in their reports, or else at the named address. It turns to a command topic only if
@@ -53,14 +55,15 @@ func (s *Cluster) findQueries(ctx context.Context, cl *client.Client, found *ser
 		case found.covers(topic):
 			q.countServers(ctx, cl, topic, found)
 		case (!answered || len(topics) > 1) && !isMirror(ctx, cl, topic):
-			q.readCommands(ctx, cl, topic)
+			q.readCommands(ctx, cl, topic, found.reported)
 		}
 	}
 
 	// The user may see neither the reports nor the command topic.
 	for _, h := range found.beside {
 		if len(h.Queries) > 0 && !found.covers(h.Topic) {
-			q.unknown = cmp.Or(q.unknown, &gap{what: "the SQL server " + h.place + " does not report on its queries", try: allowReports})
+			q.hasServer = true
+			q.unknown = cmp.Or(q.unknown, found.unreported("the SQL server "+h.place+" does not report on its queries"))
 		}
 	}
 
@@ -115,10 +118,15 @@ func (q *queryFacts) askServer(ctx context.Context, cl *client.Client) bool {
 
 // readCommands adds the queries of a command topic whose servers are down or may not report. It finds those that nobody runs.
 // The others are unknown.
-func (q *queryFacts) readCommands(ctx context.Context, cl *client.Client, topic string) {
+func (q *queryFacts) readCommands(ctx context.Context, cl *client.Client, topic string, r reported) {
 	stored, err := reports.StoredQueries(ctx, cl, topic)
 	if err != nil {
-		q.unknown = cmp.Or(q.unknown, unreadableTopic(topic, err))
+		g := unreadableTopic(topic, err)
+		if failure.From(err).Code == failure.CodeAuth { // the reports would be enough, and say more
+			g = r.unreported(g.what)
+		}
+
+		q.unknown = cmp.Or(q.unknown, g)
 		return
 	}
 
@@ -143,7 +151,7 @@ func (q *queryFacts) readCommands(ctx context.Context, cl *client.Client, topic 
 	if len(unreported) > 0 {
 		slices.Sort(unreported)
 		what := "no SQL server reports on " + nameQueries(unreported) + ", so failures, dropped rows and lag would not show"
-		q.unknown = cmp.Or(q.unknown, &gap{what: what, try: allowReports})
+		q.unknown = cmp.Or(q.unknown, r.unreported(what))
 	}
 }
 
@@ -185,7 +193,12 @@ func (q *queryFacts) check() []Result {
 		return []Result{{Queries, statusBad, detail, "klamm sql 'SHOW QUERIES'" + server}}
 	case len(q.unrun) > 0:
 		slices.Sort(q.unrun)
-		try := "add sql to klamm.services, or run klamm sql serve; if a server runs, klamm sql 'SHOW QUERIES'" + server
+
+		// A query that has failed leaves its group too, and only a report would show the difference.
+		try := "klamm sql 'SHOW QUERIES'" + server + "; to see failures here, " + allowReports
+		if !q.hasServer {
+			try = "add sql to klamm.services, or run klamm sql serve; if a server runs, " + try
+		}
 		return []Result{{Queries, statusBad, "no SQL server runs " + nameQueries(q.unrun), try}}
 	case len(troubles) > 0:
 		return []Result{{Queries, StatusWarning, strings.Join(troubles, "; "), "klamm sql 'SHOW QUERIES EXTENDED'" + server}}

@@ -7,12 +7,13 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/reports"
 )
 
 // allowReports is the remedy for a service that runs, and has no report.
-const allowReports = "upgrade the service, let its user create and write topic " + reports.Topic + ", and let yours read it"
+const allowReports = "let the service's user create and write topic " + reports.Topic + ", and let yours read it"
 
 // reported is what the services have published.
 type reported struct {
@@ -20,12 +21,14 @@ type reported struct {
 	// doubtful are the reports that are stale, incomplete or unreadable.
 	doubtful []reports.Report
 	err      error
+	// isAbsent says that the topic does not exist, or that the user may not describe it.
+	isAbsent bool
 }
 
 // readReports asks for the topic only if the user can see it, because brokers log each refusal.
 func (s *Cluster) readReports(ctx context.Context, cl *client.Client) (r reported) {
 	if !s.Topics.Has(reports.Topic) {
-		return r
+		return reported{isAbsent: true}
 	}
 
 	var all []reports.Report
@@ -80,6 +83,19 @@ func (r reported) gap(kinds ...reports.Kind) *gap {
 	return nil
 }
 
+// unreported returns the gap for a report that is missing. what blames the service, which only holds if the user can read
+// the reports.
+func (r reported) unreported(what string) *gap {
+	if r.err != nil {
+		return unreadableTopic(reports.Topic, r.err)
+	}
+	if r.isAbsent {
+		what += "; or you may not see topic " + reports.Topic
+	}
+
+	return &gap{what: what, try: allowReports}
+}
+
 // upgradeReader is the remedy for a report that cannot be read.
 const upgradeReader = "use the service's release of klamm; or delete topic " + reports.Topic + ", which the services create again"
 
@@ -99,8 +115,8 @@ func healthOf(report reports.Report) serviceHealth {
 		h.try = upgradeReader
 	}
 	if report.Silent {
-		h.try = fmt.Sprintf("start it again, or look at its log; if it is gone for good, it is forgotten within %s",
-			humanize.Duration(2*reports.ForgetAfter))
+		h.try = fmt.Sprintf("if it runs, let its user write topic %s, or look at its log; otherwise start it again; "+
+			"if it is gone for good, it is forgotten within %s", reports.Topic, humanize.Duration(2*reports.ForgetAfter))
 	}
 
 	// The kinds that are left have no check that reads their reports.
@@ -126,7 +142,12 @@ func unreadable(job reports.Job) *gap {
 
 // unreadableTopic returns the gap for a service's topic that cannot be read.
 func unreadableTopic(topic string, err error) *gap {
-	return &gap{what: fmt.Sprintf("topic %s cannot be read: %s", topic, ErrorText(err))}
+	g := &gap{what: fmt.Sprintf("topic %s cannot be read: %s", topic, ErrorText(err))}
+	if failure.From(err).Code == failure.CodeAuth {
+		g.try = "let your user read topic " + topic
+	}
+
+	return g
 }
 
 // gapOf returns nil for a nil error.

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/reports"
 	"github.com/klamm/klamm/internal/client/statelog"
@@ -117,5 +119,32 @@ func TestQueriesBesideABrokerAreUnknownWithoutAReport(t *testing.T) {
 	got := new(Cluster).findQueries(t.Context(), &client.Client{}, &found).check()
 	if len(got) != 1 || !got[0].IsUnknown() || got[0].Try != allowReports {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestAMissingRightOnTheReportsIsTheRemedy(t *testing.T) {
+	group := workerGroup{Slots: []workerSlot{{workerJob{"c", 0}, "a"}}}
+	group.Topics.Config = "configs"
+
+	found := serviceFacts{
+		beside: []serviceHealth{{Name: "sql", Topic: "commands", Queries: make([]struct{}, 1)}},
+		groups: serviceGroups{workers: []workerGroup{group}},
+	}
+	found.err = kerr.TopicAuthorizationFailed
+
+	connectors := new(Cluster).findConnectors(t.Context(), &client.Client{}, &found)
+	queries := new(Cluster).findQueries(t.Context(), &client.Client{}, &found)
+	for _, r := range []Result{found.check(nil)[0], connectors.check()[0], queries.check()[0]} {
+		if !r.IsUnknown() || strings.Contains(r.Detail, "does not report") || r.Try != "let your user read topic _klamm_reports" {
+			t.Errorf("got %v", r)
+		}
+	}
+
+	queries.unrun = []string{"FAILED"}
+	if r := queries.check()[0]; strings.Contains(r.Try, "klamm.services") || !strings.Contains(r.Try, allowReports) {
+		t.Errorf("for a server that runs, got %v", r)
+	}
+	if try := healthOf(reports.Report{Silent: true}).try; !strings.Contains(try, "write topic _klamm_reports") {
+		t.Errorf("for a silent service, got %q", try)
 	}
 }

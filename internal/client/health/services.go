@@ -122,7 +122,7 @@ func (f *serviceFacts) check(asked []serviceHealth) []Result {
 		if !slices.ContainsFunc(all, func(h serviceHealth) bool { return h.Name == name }) {
 			all = append(all, serviceHealth{
 				Name:    name,
-				Problem: "its group has members, but it does not report its health",
+				Problem: f.unreported("its group has members, but it does not report its health").what,
 				Unknown: true,
 				try:     allowReports,
 			})
@@ -136,7 +136,7 @@ func (f *serviceFacts) check(asked []serviceHealth) []Result {
 	switch {
 	case slices.ContainsFunc(results, Result.isProblem):
 	case f.err != nil:
-		return []Result{Unknown(Services, "topic "+reports.Topic+" cannot be read", f.err)}
+		return []Result{unreadableTopic(reports.Topic, f.err).result(Services)}
 	case len(results) > 0 && results[0].Status == statusUnknown:
 	case f.groups.missing != nil && len(f.missed) == 0:
 		return []Result{Unknown(Services, "their groups cannot be listed", f.groups.missing)}
