@@ -31,7 +31,8 @@ func TestACommandThatMayNotReadNamesTheRight(t *testing.T) {
 			"consume T -o start:end", "consume T -o start -n 1 --group g", "topic grep T a", "topic sample T", "topic export T",
 		} {
 			r := apptest.Run(t, withConsume, b.addr, "", strings.Fields(strings.Replace(line, "T", topic, 1))...)
-			if !strings.Contains(r.Err, "you may not read topic "+topic) || !strings.Contains(r.Err, "ask for the right to read it") {
+			isExplained := strings.Contains(r.Err, "you may not read topic "+topic)
+			if !isExplained || !strings.Contains(r.Err, "ask for the right to read it") {
 				t.Errorf("%s on topic %s: exit %d: %s", line, topic, r.Exit, r.Err)
 			}
 		}

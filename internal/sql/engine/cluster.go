@@ -336,7 +336,8 @@ func readError(ctx context.Context, spans []records.Span, stopped, err error) er
 	case stopped != nil || ctx.Err() != nil:
 		return errors.Join(stopped, ctx.Err())
 	case isDeleted:
-		return sqlstate.ObjectNotInPrerequisiteState.Errorf("the result would lack rows, because %w; %s", deleted, deleted.Remedy())
+		return sqlstate.ObjectNotInPrerequisiteState.Errorf("the result would lack rows, because %w; %s",
+			deleted, deleted.Remedy())
 	case err != nil:
 		return explain(err, "read", spans[0].Topic)
 	}
