@@ -13,8 +13,6 @@ import (
 // shares that of the day before. Until the day ends, that point is the newest complete one, which never expires.
 type schedule struct{ daily, weekly int }
 
-func (s schedule) isSet() bool { return s != schedule{} }
-
 // scheduled returns the points that a schedule keeps now, each with points.Daily or points.Weekly.
 func (c *catalog) scheduled(ctx context.Context, in series, s schedule) (map[points.ID]string, error) {
 	const day = 24 * time.Hour

@@ -76,7 +76,7 @@ func (s sender) install(stack *middleware.Stack) error {
 	send := func(
 		ctx context.Context, in middleware.DeserializeInput, _ middleware.DeserializeHandler,
 	) (middleware.DeserializeOutput, middleware.Metadata, error) {
-		response, metadata, err := smithyhttp.NewClientHandler(s).Handle(ctx, in.Request)
+		response, metadata, err := smithyhttp.NewClientHandlerWithOptions(s).Handle(ctx, in.Request)
 		return middleware.DeserializeOutput{RawResponse: response}, metadata, err
 	}
 	return stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("klamm", send), middleware.After)
