@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/testing/testcluster"
 )
@@ -299,7 +300,7 @@ func (c readerConn) Write(p []byte) (int, error) {
 func (c readerConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p[:min(len(p), 4<<10)])
 	if rate := c.w.rate.Load(); rate > 0 {
-		time.Sleep(time.Duration(n) * time.Second / time.Duration(rate))
+		backoff.Sleep(c.w.Context(), time.Duration(n)*time.Second/time.Duration(rate)) // the bubble ends with the test
 	}
 
 	return n, err
