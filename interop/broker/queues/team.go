@@ -24,6 +24,8 @@ const (
 	partitions = 3
 	// stepTimeout limits each wait of a team, beside the time of the longest job.
 	stepTimeout = 90 * time.Second
+	// startTimeout is for the workers to join. A dozen JVMs start at once, while other suites share the processors.
+	startTimeout = 5 * time.Minute
 )
 
 // team is a queue with three workers of one kind.
@@ -66,7 +68,7 @@ func (t *team) start(ctx context.Context) error {
 		}
 	}
 
-	return t.await(ctx, time.Second, func() error {
+	return t.awaitWithin(ctx, startTimeout, time.Second, func() error {
 		d, err := t.describe(ctx, t.queue)
 		if err == nil && d.Workers < teamSize {
 			return fmt.Errorf("queue %s has only %d workers", t.queue, d.Workers)
@@ -83,7 +85,11 @@ func (t *team) killWorkers() {
 
 // await fails as soon as a worker has ended by itself.
 func (t *team) await(ctx context.Context, interval time.Duration, check func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout+*long)
+	return t.awaitWithin(ctx, stepTimeout+*long, interval, check)
+}
+
+func (t *team) awaitWithin(ctx context.Context, limit, interval time.Duration, check func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
 	for {
