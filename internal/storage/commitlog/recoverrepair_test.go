@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -308,5 +309,24 @@ func TestARaisedOffsetRightAfterDamageDoesNotMoveTheLogsEnd(t *testing.T) {
 	must(t, a.l.Repair(t.Context(), onlyDamage(t, a), []Source{sourceOf(all[1])}))
 	if !bytes.Equal(readAll(t, a.l), slices.Concat(history...)) {
 		t.Errorf("the log differs, and has the damage %v", a.l.Damage())
+	}
+}
+
+func TestARepairedSegmentThatIsShortenedBeforeAMissingOneIsRepairedAgain(t *testing.T) {
+	all, history := filledReplicas(t)
+	a, sources := all[0], []Source{sourceOf(all[1])}
+	spoilBatch(t, a, 0)
+	must(t, a.l.Repair(t.Context(), onlyDamage(t, a), sources))
+	a.checkpoint()
+
+	segments := a.l.Segments()
+	f, err := a.mem.Open(segments[0].Path)
+	must(t, err)
+	must(t, errors.Join(f.Truncate(int64(len(history[0]))), f.Close(), a.mem.Remove(segments[1].Path)))
+	a.restart(".summary")
+
+	must(t, a.l.Repair(t.Context(), onlyDamage(t, a), sources))
+	if damage := a.l.Damage(); len(damage) > 0 || !bytes.Equal(readAll(t, a.l), slices.Concat(history...)) {
+		t.Errorf("the log differs, and has the damage %v", damage)
 	}
 }

@@ -385,7 +385,8 @@ func (ss *segmentStore) owner(d *Damage) *segment {
 	ss.st.Lock()
 	defer ss.st.Unlock()
 
-	if i := ss.segs.search(d.From); i >= 0 && ss.segs[i].Base == d.From { // perhaps it has lost all its bytes
+	// A segment may have lost all its bytes, or those up to the end that its name claims. No other one can take those offsets.
+	if i := ss.segs.search(d.From); i >= 0 && (ss.segs[i].Base == d.From || d.From < ss.segs[i].Until) {
 		return ss.segs[i]
 	}
 	if d.seg == nil || d.Bytes == 0 && d.Position >= d.seg.size && d.From >= d.seg.Until {
