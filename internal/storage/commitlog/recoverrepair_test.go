@@ -330,3 +330,33 @@ func TestARepairedSegmentThatIsShortenedBeforeAMissingOneIsRepairedAgain(t *test
 		t.Errorf("the log differs, and has the damage %v", damage)
 	}
 }
+
+func TestAScrubFindsThatAnEmptyCleanedSegmentIsMissing(t *testing.T) {
+	all := newReplicas(t, rand.New(rand.NewPCG(1, 1)))[:2]
+	for _, a := range all {
+		a.o.Compact, a.o.MaxMessageBytes = true, 1<<20
+		a.l.SetOptions(a.o)
+	}
+	a, sources := all[0], []Source{sourceOf(all[1])}
+
+	replicate(all, keyed(t, plain(), "replaced", []byte("x")), 1)
+	must(t, a.l.rollBefore(1))
+	for range 100 {
+		replicate(all, keyed(t, plain(), "replaced", []byte("x")), 1)
+	}
+	cleanNow(all[1])
+
+	spoilBatch(t, a, 0)
+	must(t, a.l.Repair(t.Context(), onlyDamage(t, a), sources))
+	empty := a.l.Segments()[0]
+	if empty.Size != 0 {
+		t.Fatalf("the first segment is %+v", empty)
+	}
+
+	// The next start would refuse appends until another replica confirms the gap.
+	must(t, a.mem.Remove(empty.Path))
+	must(t, a.l.Repair(t.Context(), onlyDamage(t, a), sources))
+	if a.restart(); len(a.l.Damage()) > 0 {
+		t.Errorf("the damage is %v", a.l.Damage())
+	}
+}

@@ -63,7 +63,7 @@ func (ss *segmentStore) scrubSegment(ctx context.Context, s *segment, from int64
 	pos, off := s.locate(from)
 	size := s.size
 	ss.st.Unlock()
-	if size == 0 {
+	if size == 0 && s.Until == 0 { // the name of an empty cleaned segment is all that accounts for its offsets
 		return nil
 	}
 
