@@ -20,6 +20,7 @@
 //     (mirroring.go)
 //   - tiering: what brokers, the controller and clients share about tiered storage: keys, the names and formats of
 //     objects, and the status (format.go, names.go)
+//   - erasure: what brokers, the controller and clients share about erased records (set.go)
 //   - cuts: where all partitions ended at one instant, as brokers tell a standby
 //   - points: what they share about restore points: keys, objects, the state in the metadata, and clients' queries
 //     (format.go, queries.go)
