@@ -22,6 +22,7 @@
 //   - humanize: formats and parses sizes, counts, times and durations
 //   - impact: says which records a change of topics deletes, and which jobs it concerns
 //   - integration: has tests that start a broker
+//   - keys: finds the records of a topic by their keys
 //   - logdirs: asks brokers about their log directories
 //   - manifest: reads and writes the files that declare a cluster
 //   - match: selects records by text or by a CEL expression

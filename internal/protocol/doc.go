@@ -22,6 +22,7 @@
 //     objects, and the status (format.go, names.go)
 //   - erasure: what brokers, the controller and clients share about erased records (set.go)
 //   - cuts: where all partitions ended at one instant, as brokers tell a standby
+//   - lookup: the query with which a client finds records by their keys, and its answer (lookup.go)
 //   - points: what they share about restore points: keys, objects, the state in the metadata, and clients' queries
 //     (format.go, queries.go)
 //   - confidential: which records hold Connect's passwords, so that readers do not show them

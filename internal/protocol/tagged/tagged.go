@@ -80,6 +80,7 @@ const (
 	JobReason     = 0x6b72 // why the jobs of an acknowledgement have failed; it has no answer
 	OnlyOpen      = 0x6b6f // only the producers with an open transaction, instead of all; it has no answer
 	Incarnation   = 0x6b7a // the cluster's latest restore, failover and truncation; no request has to ask for it
+	Lookup        = 0x6b90 // a search for the records of some keys, instead of offsets
 )
 
 // Limits in bytes.
@@ -170,6 +171,8 @@ var fields = []Field{
 	{"DeleteTopicsRequest", Restorable, `empty, or "now"`, 3},
 	{"DeleteTopicsResponse", Restorable, "int64 ms since 1970, or 0", 8},
 	{"DescribeProducersRequest", OnlyOpen, "empty", 0},
+	{"ListOffsetsRequest", Lookup, "JSON of lookup.Query", MaxQueryBytes},
+	{"ListOffsetsResponse", Lookup, "JSON of lookup.Answer", Unlimited},
 	{"ListGroupsRequest", StuckGroups, "empty", 0},
 	{"ListGroupsResponse", StuckGroups, "JSON of stuck.Report", Unlimited},
 	{"DescribeGroupsRequest", GroupHistory, "empty", 0},
