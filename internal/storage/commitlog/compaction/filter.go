@@ -22,6 +22,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/klamm/klamm/internal/protocol/erasure"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
@@ -163,7 +164,6 @@ func (f *Filter) Apply(b record.Batch, last bool) (record.Batch, error) {
 			if out, err = f.rebuild(b, nil, 0); err != nil {
 				return nil, err
 			}
-			out.SetMaxTimestamp(b.TimestampType(), b.MaxTimestamp())
 		}
 	}
 	if out != nil {
@@ -272,20 +272,7 @@ func (f *Filter) horizon() int64 {
 
 // rebuild returns b with other records. horizon is its delete horizon, or NoTimestamp or 0 for none.
 func (f *Filter) rebuild(b record.Batch, records []record.Record, horizon int64) (record.Batch, error) {
-	o := record.BuilderOptions{
-		BaseOffset: b.BaseOffset(), LeaderEpoch: b.LeaderEpoch(), TimestampType: b.TimestampType(), AppendTime: b.MaxTimestamp(),
-		Producer:      &record.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch(), Sequence: b.BaseSequence()},
-		Transactional: b.IsTransactional(), Control: b.IsControl(), DeleteHorizon: max(horizon, 0),
-	}
-	if len(records) > 0 {
-		o.Codec = b.Codec()
-	}
-	f.builder.Reset(f.opt.Codecs, o)
-	for _, r := range records {
-		f.builder.AppendRecord(r)
-	}
-	f.builder.SetLastOffset(b.LastOffset()) // and so the last sequence number
-	return f.builder.Finish()
+	return erasure.Rebuild(&f.builder, f.opt.Codecs, b, records, horizon)
 }
 
 // isAborted reports whether b belongs to an aborted transaction.
