@@ -17,6 +17,8 @@ import (
 const (
 	dirName = "klamm.wal"
 	oldName = "klamm.wal.old"
+	// keptPrefix begins the name of a log that was set aside.
+	keptPrefix = "klamm.wal.kept-"
 )
 
 // retryAfter is how long no file is created after an attempt has failed, usually because
@@ -111,7 +113,7 @@ func (w *Log) excess() *file {
 	for i, f := range w.free {
 		if f.last < w.first && (f.bad || 4*f.size <= w.largest && len(w.free) > 1 && w.bytes-f.size >= 2*w.largest) {
 			w.free = slices.Delete(w.free, i, i+1)
-			w.bytes -= f.size
+			w.drop(f)
 			return f
 		}
 	}
@@ -240,7 +242,7 @@ func (w *Log) Close() {
 			_ = f.Close()
 		}
 	}
-	w.cur, w.open.next, w.full, w.free = nil, nil, nil, nil
+	w.cur, w.open.next, w.full, w.free, w.borrowed = nil, nil, nil, nil, nil
 }
 
 // remove removes the log's files. They stop counting all at once, because a part of them

@@ -11,6 +11,7 @@ import (
 	"math/bits"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
@@ -287,11 +288,22 @@ func (o *Old) Close() {
 // returns their new path.
 func (o *Old) Keep() (string, error) {
 	o.Close()
-	kept := path.Join(o.dir, fmt.Sprint(dirName, ".kept-", time.Now().Unix()))
+	kept := path.Join(o.dir, fmt.Sprint(keptPrefix, time.Now().Unix()))
 	if err := o.fs.Rename(path.Join(o.dir, dirName), kept); err != nil {
 		return "", err
 	}
 	return kept, o.fs.SyncDir(o.dir)
+}
+
+// Kept returns the path of a log that Old.Keep has set aside in dir, or "".
+func Kept(f disk.FS, dir string) (string, error) {
+	list, err := f.List(dir)
+	for _, e := range list {
+		if strings.HasPrefix(e.Name(), keptPrefix) {
+			return path.Join(dir, e.Name()), nil
+		}
+	}
+	return "", err
 }
 
 // Remove closes and removes the files. Everything in them has to be durable elsewhere.

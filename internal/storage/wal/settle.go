@@ -207,5 +207,6 @@ func (w *Log) endTurn(group []unsettled, err error) {
 	if len(w.full) > 0 && w.full[0].last < w.oldest(w.open.number) {
 		w.poke()
 	}
+	w.ended.Broadcast()
 	w.offerRoom()
 }

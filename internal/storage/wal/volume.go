@@ -83,6 +83,9 @@ func (w *Log) UseVolume(to Volume) {
 // OnVolume reports whether the log is on a volume of its own now.
 func (w *Log) OnVolume() bool { return w.volume != nil && !w.volume.left.Load() }
 
+// LeftVolume reports whether the log has given up its volume. Its files are still there.
+func (w *Log) LeftVolume() bool { return w.volume != nil && w.volume.left.Load() }
+
 // VolumeCommit returns the number of the last commit that is durable on the volume, or 0.
 func (w *Log) VolumeCommit() uint64 {
 	if w.volume == nil {
@@ -233,7 +236,7 @@ func (w *Log) move() error {
 	v.creating.Lock()
 	w.mu.Lock()
 	files := slices.Concat(w.full, w.free, []*file{w.cur, w.open.next})
-	w.cur, w.open.next, w.full, w.free = nil, nil, nil, nil
+	w.cur, w.open.next, w.full, w.free, w.borrowed = nil, nil, nil, nil, nil
 	w.bytes, w.largest = 0, 0
 	w.later = time.Time{}
 	w.dir = v.fallbackDir

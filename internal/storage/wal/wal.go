@@ -140,10 +140,16 @@ type Log struct {
 	writing bool
 	vacant  sync.Cond // nobody is writing
 	told    uint64    // the last round whose owners were told
-	ended   sync.Cond // told has moved
+	ended   sync.Cond // told has moved, or a turn has ended
 	failed  bool      // the log reports no more commits; only the current writer uses this
 
 	pairs pairing
+
+	wiper    disk.Turn // allows one Wipe at a time
+	wiping   uint64    // the last round that it is wiping, or 0
+	wiped    uint64    // no file has bytes of this round or an earlier one
+	borrowed *file     // is being wiped, and in no list meanwhile
+	dropped  []string  // names of files that were given up, and whose removal may not be durable
 }
 
 // file is one file of the log. Its size never changes. Once every byte has been written,
@@ -154,6 +160,7 @@ type file struct {
 	size, at int64  // at is where the next round begins
 	last     uint64 // round in it
 	bad      bool   // a write has failed
+	contents contents
 }
 
 // New returns a log that keeps its files in dir. There must be none yet: see Old. The
@@ -171,6 +178,7 @@ func New(fs disk.FS, dir string, o Options) *Log {
 	w.sector = int64(fs.SectorSize(dir))
 	w.wanted.L, w.aged.L, w.vacant.L, w.ended.L = &w.mu, &w.mu, &w.mu, &w.mu
 	w.roomy.L = &w.mu
+	w.wiper = disk.NewTurn()
 	w.open = newRound()
 	w.open.number = 1
 	return w
@@ -217,12 +225,13 @@ func (w *Log) fits(r *round, size int) bool {
 	if r.next != nil {
 		return need <= r.next.size
 	}
-	if w.cur != nil && need <= w.cur.size-w.cur.at {
+	room := w.cur != nil && need <= w.cur.size-w.cur.at
+	if room && !w.cur.contents.has(w.wiping) { // a file can only be wiped once the log has left it
 		return true
 	}
 	i := w.next()
-	if i < 0 || need > w.free[i].size {
-		return false
+	if i < 0 || need > w.free[i].size || room && w.free[i].contents.has(w.wiping) {
+		return room
 	}
 	r.next = w.free[i]
 	w.free = slices.Delete(w.free, i, i+1)
@@ -286,6 +295,7 @@ func (w *Log) take() *round {
 		}
 		w.cur = r.next
 		w.cur.at = 0
+		w.cur.contents.reuse()
 		w.poke()
 	}
 	before := w.written
@@ -294,6 +304,7 @@ func (w *Log) take() *round {
 		r.file, r.pos = f, f.at
 		f.at += size
 		f.last = r.number
+		f.contents.note(r.number, f.at)
 		w.written += size
 		w.roundSize += (size - w.roundSize) / 16
 	}
