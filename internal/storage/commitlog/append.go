@@ -439,10 +439,19 @@ func (a *appending) follow(batches []byte, compacted int64) error {
 				b.BaseOffset(), l.name(), b.LeaderEpoch(), epoch)
 		}
 		if next < compacted {
-			gaps.observe(b, next)
+			gaps.observe(b, next, a.o.Compact)
 		}
 		next, epoch, rest = b.NextOffset(), b.LeaderEpoch(), r
 	}
+
+	// The leader may not know of an erasure yet. This comes after the search for gaps, because an erasure purges nothing.
+	if set := l.store.erased.Load(); set != nil && set.Overlaps(l.store.end, next-1) {
+		var err error
+		if batches, err = l.allWithoutErased(set, batches); err != nil {
+			return err
+		}
+	}
+
 	if gaps.end > 0 {
 		l.store.st.Lock()
 		l.compactor.cleaned.purges.end = max(l.compactor.cleaned.purges.end, min(gaps.end, compacted))

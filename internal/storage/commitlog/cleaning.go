@@ -117,7 +117,7 @@ func (c *cleaning) each(s *segment, from, end int64, f func(b record.Batch, last
 
 // throttle lets others run after n bytes were read or written.
 func (c *cleaning) throttle(n int64) error {
-	if c.store.deleted() {
+	if c.store.copyOutdated() {
 		return errDropped
 	}
 	runtime.Gosched()
@@ -150,6 +150,11 @@ func (c *cleaning) rewrite(i, n int) error {
 	if spare, err := c.dir.d.space.Spare(); err == nil && spare < size {
 		return errNoSpace
 	}
+
+	if err := c.store.shareCopies(c.ctx); err != nil {
+		return err
+	}
+	defer c.store.unshareCopies()
 
 	out := cleanedCopy{segmentCopy: newSegmentCopy(c.dir, c.o, c.store.replacement(old, until), c.step), c: c}
 	out.pace = c.wrote

@@ -6,9 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog/compaction"
-	"github.com/klamm/klamm/internal/storage/commitlog/indexfile"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
@@ -186,7 +184,7 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 		KeyBytes:    memory.keys,
 		LoadFactor:  memory.load,
 		Codecs:      l.codecs(),
-		BatchBytes:  record.OutputLimit(o.MaxMessageBytes),
+		BatchBytes:  l.outputLimit(),
 		Now:         l.Now().UnixMilli(),
 		RetentionMs: o.DeleteRetentionMs,
 		DeletedAt:   o.DeletedAt,
@@ -248,13 +246,8 @@ func (l *Log) replaceCleaned(old []*segment, with *segment, truncations uint32, 
 		defer l.mu.Unlock()
 		l.store.st.Lock()
 		defer l.store.st.Unlock()
-		l.store.segs = l.store.segs.replace(old, with)
-		l.d.indexes.grow(cap(with.index), indexfile.EntrySize)
-		l.store.stale = true
-		l.reader.hints = nil
-		l.store.gen = max(l.store.gen, with.Gen)
+		l.swapSegments(old, with)
 		l.compactor.cleaned.purges.purged(purged)
-		l.store.keepDamage()
 		l.txns.aborted = withoutMarkers(l.txns.aborted, gone)
 	})
 	if err == nil {

@@ -88,6 +88,7 @@ type crasher struct {
 	aged   bool // see age
 	near   neighbour
 	volume volumeModel
+	forget forgetModel
 }
 
 // neighbour is another partition, whose appends share the write-ahead log. It is deleted and
@@ -290,6 +291,8 @@ func (c *crasher) step() error {
 		c.mem.SetCapacity(0)
 	}
 	switch {
+	case r < 4:
+		return c.erase()
 	case r < 53:
 		return c.append()
 	case r < 78:
@@ -348,7 +351,7 @@ func (c *crasher) append() error {
 		w := record.NewBuilder(nil, o)
 		c.ts++
 		for range n {
-			w.Append(c.ts, []byte{byte(c.rng.IntN(20))}, bytes.Repeat([]byte{byte(1 + c.rng.IntN(255))}, 1+c.rng.IntN(200)))
+			w.Append(c.ts, []byte{byte(c.rng.IntN(20))}, c.value())
 		}
 		b := marker
 		if marker != nil {
@@ -371,6 +374,7 @@ func (c *crasher) append() error {
 		}
 		if e.Err == nil {
 			c.m.batches = append(c.m.batches, c.m.pending[i])
+			c.forget.note(c.m.pending[i].b)
 		}
 	}
 	c.m.pending = nil
@@ -629,6 +633,9 @@ func (c *crasher) check(m *disk.Mem) error {
 	if !killed {
 		m.Crash()
 	}
+	if err := c.forget.checkFiles(m); err != nil {
+		return err
+	}
 	opt := c.opt
 	if c.aged {
 		opt.Indexes = NewIndexCache(64)
@@ -690,7 +697,7 @@ func (c *crasher) check(m *disk.Mem) error {
 	if err := compare(l, &model); err != nil {
 		return err
 	}
-	if err := c.compareNear(l.d, killed); err != nil || !killed {
+	if err := c.compareNear(l.d, killed); err != nil || !killed || !c.forget.pending.Empty() {
 		return err
 	}
 	return c.flip(l, m, opt)
@@ -771,6 +778,7 @@ func (c *crasher) start(m *disk.Mem, opt DirOptions) (*Log, error) {
 		_ = d.Close()
 		return nil, fmt.Errorf("open log: %w", err)
 	}
+	l.SetErased(c.forget.pending)
 	return l, nil
 }
 
@@ -941,6 +949,8 @@ func TestCrashSuiteCatchesMutants(t *testing.T) {
 		"lost log taken for empty":   {lostAsEmpty: true},
 		"abandoned without a sync":   {abandonUnsynced: true},
 		"abandoned without a record": {abandonUnrecorded: true},
+		"shared log not wiped":       {noWipe: true},
+		"truncated end not synced":   {noCut: true},
 		"stale index believed":       {cacheHooks: cacheHooks{staleIndex: true}},
 		"stale summary believed":     {cacheHooks: cacheHooks{staleSummary: true}},
 		"summary before the fsync":   {cacheHooks: cacheHooks{earlySummary: true}},

@@ -73,6 +73,8 @@ type Dir struct {
 	logFailed chan struct{}
 	// watermarkMoved is set after some log's high watermark has moved, and cleared before maintain looks at the logs.
 	watermarkMoved atomic.Bool
+	// obsolete is the last round of the write-ahead log that may have records which their log has deleted.
+	obsolete atomic.Uint64
 	// noAlloc is set for good if the file system cannot reserve space.
 	noAlloc atomic.Bool
 	// unread are the logs with parts that recovery has not read. After OpenDir it belongs to readUnread.

@@ -72,7 +72,7 @@ func (d *Dir) stop() error {
 	if err := d.reachable(); err != nil {
 		return err
 	}
-	d.space.RemoveAll()
+	_ = d.space.RemoveAll() // it is logged
 	logs := d.loaded()
 	for _, l := range logs {
 		l.seal()

@@ -11,6 +11,8 @@ type hooks struct {
 	ackBeforeSync, noDirSync, retrySync, keepHalf bool
 	// These concern changes of the segments.
 	noNameSync, noGenerations, noMark, noCleanSync bool
+	// These concern erasures.
+	noWipe, noCut bool
 	// These concern recovery.
 	noCRC, cutAll, oldRecent bool
 	// These concern the write-ahead log.

@@ -35,6 +35,8 @@ type Log struct {
 	unreplayed []walbinding.Entry
 	// unread is what recovery has taken from klamm.recent without reading it. Afterwards it belongs to Dir.readUnread.
 	unread []unread
+	// openedAt is a round of the write-ahead log after all entries from earlier times that the partition was open.
+	openedAt uint64
 	// onRoll is the function given to OnRoll, or nil. The store's st guards it.
 	onRoll func()
 }
@@ -113,7 +115,7 @@ func (l *Log) Bounds() Bounds {
 // caller asks again. s is empty if offset is not below limit.
 //
 // The bytes come from the tail cache, or from the file after a check of their CRC. Read
-// allocates nothing. Errors:
+// allocates nothing, unless it has to leave out erased records. Errors:
 //
 //	OFFSET_OUT_OF_RANGE  offset is before Start or after End
 //	CORRUPT_MESSAGE      the records are damaged; errors.As gives the *Damage

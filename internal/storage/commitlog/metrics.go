@@ -9,6 +9,7 @@ import (
 // metrics are the metrics of one log directory, labelled with its path.
 type metrics struct {
 	appends, bytes, fsyncs, checkpoints, recovered, repaired, shared, deleted prometheus.Counter
+	erased                                                                    prometheus.Counter
 	latency                                                                   prometheus.Histogram
 	full, damaged                                                             prometheus.Gauge
 
@@ -43,6 +44,7 @@ func newMetrics(dir string, device ...prometheus.Collector) *metrics {
 			"Bytes that a crash had kept from segments, and that the write-ahead log still had."),
 		shared:  counter("wal_bytes_total", "Bytes written to the write-ahead log."),
 		deleted: counter("deleted_segments_total", "Segments deleted by retention or because the log start moved past them."),
+		erased:  counter("erased_records_total", "Erased records that were removed from segments."),
 		latency: prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: "klamm", Subsystem: "log", Name: "fsync_seconds",
 			Help: "Time to sync logs to disk, in seconds.", ConstLabels: labels,
 			Buckets: []float64{.0001, .0002, .0005, .001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5}}),
@@ -63,7 +65,7 @@ func (m *metrics) register(r prometheus.Registerer) error {
 	}
 	all := []prometheus.Collector{
 		m.appends, m.bytes, m.fsyncs, m.checkpoints, m.recovered, m.repaired, m.shared, m.deleted, m.latency, m.full, m.damaged,
-		m.abandoned, m.heapProducers, m.idleProducers,
+		m.erased, m.abandoned, m.heapProducers, m.idleProducers,
 	}
 	for _, c := range append(all, m.device...) {
 		if err := r.Register(c); err != nil {

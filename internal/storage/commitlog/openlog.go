@@ -79,6 +79,7 @@ func (d *Dir) Open(id ID, o Options, onFlush func(flushedEnd int64)) (*Log, erro
 	l.store.st.Unlock()
 	l.compactor.setFirstOptions(opts)
 	l.flusher.onFlush = onFlush
+	l.openedAt = d.wal.Round()
 	d.mu.Lock()
 	l.store.gen = max(l.store.gen, d.binding.FirstGeneration(name))
 	d.logs[name] = l

@@ -60,6 +60,8 @@ func (p partitionDir) contents() (c contents, err error) {
 		c.seeded = c.seeded || strings.HasSuffix(name, seedExtension)
 		if strings.HasSuffix(name, ".deleted") || strings.HasSuffix(name, ".tmp") {
 			c.rubbish = append(c.rubbish, name)
+		} else if strings.Contains(name, ".log"+keptInfix) {
+			c.kept = append(c.kept, name)
 		} else if id, ok := layout.ParseSegment(name); ok {
 			info, err := e.Info()
 			if err != nil {
@@ -192,6 +194,9 @@ func (p partitionDir) sync(lost func(name string, err error) error) error {
 	return nil
 }
 
+// keptInfix follows a segment's name in the name of a file with unfinished writes.
+const keptInfix = ".cut-"
+
 // segmentFile is a segment's file on disk.
 type segmentFile struct {
 	layout.SegmentID
@@ -203,6 +208,7 @@ type contents struct {
 	segments []segmentFile // that make up the log, by offset
 	replaced []segmentFile // by newer generations
 	rubbish  []string      // files that were being written or removed
+	kept     []string      // unfinished writes that recovery has put aside
 	mark     layout.StartMark
 	marked   bool // mark exists
 	seeded   bool // there is a Seed

@@ -25,6 +25,9 @@ type purges struct {
 	// end is an offset from which on nothing was purged, here or in the logs that this one was copied from.
 	end  int64
 	pins []pin
+	// assumed is by how much recovery has raised end for batches that lack records. It does not know whether the log is compacted,
+	// so it assumes that until the log is opened.
+	assumed int64
 }
 
 // pin is the position of a copy.
@@ -132,9 +135,13 @@ func (s *purges) purged(end int64) {
 }
 
 // observe notes a batch that was copied or recovered, and was expected at offset next. Nothing tells what the records
-// were that are missing before it or in it, so they count as purged.
-func (s *purges) observe(b record.Batch, next int64) {
-	if b.BaseOffset() > next || b.Count() <= b.LastOffsetDelta() {
+// were that are missing before it, so they count as purged. So do those that are missing in it, if the log is compacted. In
+// another log they were erased, and every replica erases them by itself.
+func (s *purges) observe(b record.Batch, next int64, compacted bool) {
+	if b.BaseOffset() > next || lacksRecords(b) && (compacted || b.IsControl()) {
 		s.end = max(s.end, b.NextOffset())
 	}
 }
+
+// lacksRecords reports whether a batch has fewer records than offsets.
+func lacksRecords(b record.Batch) bool { return b.Count() <= b.LastOffsetDelta() }

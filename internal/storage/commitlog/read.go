@@ -61,6 +61,8 @@ type Slice struct {
 
 	lender Lender
 	waited time.Duration
+	// beginsEmpty says that the first batch of a file range has no records.
+	beginsEmpty bool
 }
 
 // Waited returns how long the read has waited for the disk.
@@ -144,8 +146,8 @@ type place struct {
 	fresh   freshBytes // zero unless it is the last segment
 }
 
-// read implements Log.Read.
-func (lr *logReader) read(s *Slice, offset, limit int64, max int, minOne bool, mode ReadMode) error {
+// readStored is Log.Read for the batches as they are stored, with the records that wait for Log.Erase.
+func (lr *logReader) readStored(s *Slice, offset, limit int64, max int, minOne bool, mode ReadMode) error {
 	s.Release()
 	*s = Slice{pool: &lr.d.buffers, first: offset, next: offset}
 	if err := lr.d.Err(); err != nil {
@@ -169,7 +171,7 @@ func (lr *logReader) read(s *Slice, offset, limit int64, max int, minOne bool, m
 		if d := lr.store.damageFrom(offset); d != nil && d.From < limit {
 			lr.store.st.Unlock()
 			if d.From > offset {
-				err := lr.read(s, offset, d.From, max, minOne, mode)
+				err := lr.readStored(s, offset, d.From, max, minOne, mode)
 				if err != nil || s.n > 0 || s.next < d.From {
 					return err
 				}
@@ -220,7 +222,7 @@ func (lr *logReader) read(s *Slice, offset, limit int64, max int, minOne bool, m
 	var err error
 	if p.h == nil {
 		if p.h, err = lr.store.acquire(p.s); err == errDropped {
-			return lr.read(s, offset, limit, max, minOne, mode)
+			return lr.readStored(s, offset, limit, max, minOne, mode)
 		} else if err != nil {
 			return lr.readError(err)
 		}
@@ -231,7 +233,7 @@ func (lr *logReader) read(s *Slice, offset, limit int64, max int, minOne bool, m
 		if err != nil && err != errDropped {
 			return lr.readError(err)
 		}
-		return lr.read(s, offset, limit, max, minOne, mode)
+		return lr.readStored(s, offset, limit, max, minOne, mode)
 	}
 	for {
 		// What is not a batch is damage: either at the requested offset, or before it.
@@ -252,9 +254,9 @@ func (lr *logReader) read(s *Slice, offset, limit int64, max int, minOne bool, m
 	}
 	switch {
 	case err == errDropped:
-		return lr.read(s, offset, limit, max, minOne, mode)
+		return lr.readStored(s, offset, limit, max, minOne, mode)
 	case err == io.EOF: // a cleaner removed the last batches of the segment
-		return lr.read(s, p.end, limit, max, minOne, mode)
+		return lr.readStored(s, p.end, limit, max, minOne, mode)
 	case err != nil:
 		s.Release()
 		if errors.Is(err, syscall.EIO) {
@@ -438,6 +440,7 @@ func (p *place) freshRange(s *Slice, n, least int64, minOne bool) error {
 	}
 
 	s.first, s.next = first.BaseOffset(), first.BaseOffset()
+	s.beginsEmpty = first.Count() == 0
 	if p.cut >= w.pos+least {
 		n, s.next = p.cut-w.pos, p.cutAt
 	}
@@ -469,6 +472,7 @@ func (p *place) checkedRange(s *Slice, n int64, minOne bool) error {
 	}
 
 	base, stop := first.BaseOffset(), pos+max(n, int64(first.Size()))
+	s.beginsEmpty = first.Count() == 0
 	for w.pos < stop {
 		b, err := w.header()
 		if err == nil && w.pos+int64(b.Size()) > stop {

@@ -42,6 +42,7 @@ type recovery struct {
 	reread      bool  // summaries do not count
 	unadoptable int64 // the segments before this offset have been looked at for summaries
 	committed   int64 // the greatest high watermark that the journal or a summary knows
+	thinned     int64 // the offset after the last batch that was read and lacks records
 	pace        snapshotPace
 }
 
@@ -229,6 +230,9 @@ func (r *recovery) finish(mark layout.StartMark, start int64) error {
 	r.state.pruneDamage()
 	r.state.eps = r.state.eps.Cut(r.state.end + 1)
 	r.state.cleaned.truncate(r.state.end)
+	purges := &r.state.cleaned.purges
+	purges.assumed = max(0, min(r.thinned, r.state.end)-purges.end)
+	purges.end += purges.assumed
 	r.state.txns.update(&r.prod)
 	r.prod.FreeEnded()
 	r.state.txns.advance(r.state.hw)
@@ -368,7 +372,10 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 		if err := r.prod.Replay(r.dir.idleFiles(), b, now); err != nil {
 			return nil, err
 		}
-		r.state.cleaned.purges.observe(b, r.state.end)
+		r.state.cleaned.purges.observe(b, r.state.end, false)
+		if lacksRecords(b) {
+			r.thinned = b.NextOffset()
+		}
 		w.next(b)
 		s.size, s.appended = w.pos, now
 		r.state.end = w.off
@@ -605,7 +612,7 @@ func (r *recovery) putAside(file segmentFile, later []segmentFile, bad error) er
 	}
 	name := r.dir.path(file.LogName())
 	aside := func(at int64, reason string) string {
-		return fmt.Sprintf(".cut-%d-%d-%s", at, time.Now().Unix(), reason)
+		return fmt.Sprintf("%s%d-%d-%s", keptInfix, at, time.Now().Unix(), reason)
 	}
 	kept := name + aside(at, "torn")
 	r.dir.logger().Warn("a crash interrupted the last writes to a log; they are removed from it and kept in another file",

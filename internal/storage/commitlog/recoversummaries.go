@@ -105,7 +105,7 @@ func (r *recovery) sealScanned(end int64) {
 		return
 	}
 
-	purged := r.state.cleaned.purges.end
+	purged := max(r.state.cleaned.purges.end, r.thinned)
 	if r.state.end < end {
 		purged = end
 	}

@@ -122,6 +122,7 @@ func (d *Dir) moveAside(l *Log, why removalReason) error {
 	}
 	l.close()
 	d.binding.NoteDeleted(name, &l.flusher.inWAL, l.store.gen)
+	d.noteObsolete(max(d.wal.Last(&l.flusher.inWAL), l.openedAt))
 	// A running flush still finds its files under their names. The next one finds the log
 	// closed.
 	l.flusher.fmu.Lock()

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/klamm/klamm/internal/protocol/erasure"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/commitlog/leaderepoch"
@@ -48,6 +49,10 @@ type repair struct {
 	state       segmentState
 	truncations uint32
 	own         Progress
+	// erased is the set that the attempt applies. With another one, it must not commit: a source may have answered before it knew
+	// of an erasure, whose records have entered and left the set since.
+	erased   *erasure.Set
+	erasures uint32
 
 	// old are the segments that are replaced. It is empty if their files are missing altogether.
 	old segmentList
@@ -72,6 +77,10 @@ type offsetRange struct{ from, to int64 }
 func newRepair(ctx context.Context, l *Log, sources []Source) *repair {
 	r := &repair{ctx: ctx, log: l, sources: sources, markers: map[int64]bool{}, dirty: -1}
 	r.look()
+
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
+	r.erased, r.erasures = l.store.erased.Load(), l.store.erasures
 	return r
 }
 
@@ -191,6 +200,14 @@ func (r *repair) run(write func() error) error {
 		return errNoRoomToRepair
 	}
 
+	if err := r.log.store.shareCopies(r.ctx); err != nil {
+		return err
+	}
+	defer r.log.store.unshareCopies()
+	if r.outdated() {
+		return errDropped
+	}
+
 	r.out = newSegmentCopy(r.log.dir(), r.log.opts.Load(), newEmptySegment(id), scrubStep)
 	r.next = r.from
 	if err := r.out.create(); err != nil {
@@ -205,6 +222,13 @@ func (r *repair) run(write func() error) error {
 		return err
 	}
 	return r.commit()
+}
+
+// outdated reports whether the set of erased records has changed since the attempt began.
+func (r *repair) outdated() bool {
+	r.log.store.st.Lock()
+	defer r.log.store.st.Unlock()
+	return r.log.store.erasures != r.erasures
 }
 
 func (r *repair) oldSize() int64 {
@@ -365,8 +389,12 @@ func (r *repair) noteForeign(got piece) {
 
 // add adds a batch to the new segment.
 func (r *repair) add(b record.Batch) error {
-	if r.log.deleted() {
+	if r.log.store.copyOutdated() {
 		return errDropped
+	}
+	b, err := r.log.withoutErased(r.erased, b)
+	if err != nil {
+		return err
 	}
 
 	r.epochs = r.epochs.Note(b.LeaderEpoch(), b.BaseOffset())

@@ -58,6 +58,7 @@ func (r *repair) commit() error {
 	}
 
 	r.out.keep()
+	l.tail.forgetBefore(with.Until) // it may have erased records that the new segment lacks
 	l.d.scrubber.noteRepair()
 	l.d.checkpoints.request(l) // until then, a start after a crash has to read the log from here on
 	l.logger().Info("a damaged segment was repaired", "event", "segment_repaired", "from_offset", with.Base, "to_offset", with.Until)
@@ -101,7 +102,7 @@ func (r *repair) stands(replayed *replay) bool {
 	ss.st.Lock()
 	defer ss.st.Unlock()
 
-	if ss.truncations != r.truncations || with.Until <= ss.start {
+	if ss.truncations != r.truncations || ss.erasures != r.erasures || with.Until <= ss.start {
 		return false
 	}
 	if replayed == nil && ss.lacksState(with.Base, with.Until) {

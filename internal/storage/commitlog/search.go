@@ -3,9 +3,11 @@ package commitlog
 import (
 	"errors"
 	"io"
+	"slices"
 	"sort"
 
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/erasure"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
@@ -13,7 +15,7 @@ import (
 // offsetForTime implements Log.OffsetForTime.
 func (lr *logReader) offsetForTime(ts, limit int64) (offset, timestamp int64, epoch int32, err error) {
 	lr.store.st.Lock()
-	segs, start := lr.store.segs, lr.store.start
+	segs, start, erased := lr.store.segs, lr.store.start, lr.store.erased.Load()
 	limit = min(limit, lr.store.end)
 	lr.store.st.Unlock()
 	for i, s := range segs {
@@ -26,8 +28,8 @@ func (lr *logReader) offsetForTime(ts, limit int64) (offset, timestamp int64, ep
 		if s.Base >= limit {
 			break
 		}
-		o, t, e, err := lr.timeInSegment(s, ts, start, limit)
-		if err == errDropped {
+		o, t, e, err := lr.timeInSegment(s, erased, ts, start, limit)
+		if err == errDropped || lr.store.erased.Load() != erased {
 			return lr.offsetForTime(ts, limit)
 		}
 		if err != nil {
@@ -40,7 +42,7 @@ func (lr *logReader) offsetForTime(ts, limit int64) (offset, timestamp int64, ep
 	return -1, -1, -1, nil
 }
 
-func (lr *logReader) timeInSegment(s *segment, ts, start, limit int64) (int64, int64, int32, error) {
+func (lr *logReader) timeInSegment(s *segment, erased *erasure.Set, ts, start, limit int64) (int64, int64, int32, error) {
 	h, err := lr.store.acquire(s)
 	if errors.Is(err, code.CorruptMessage) {
 		return -1, -1, -1, nil
@@ -69,7 +71,7 @@ func (lr *logReader) timeInSegment(s *segment, ts, start, limit int64) (int64, i
 			return -1, -1, -1, nil
 		}
 		if err == nil && b.MaxTimestamp() >= ts && b.LastOffset() >= start {
-			if o, t, err := lr.recordAt(b, ts, max(start, b.BaseOffset())); err != nil || o >= 0 {
+			if o, t, err := lr.recordAt(b, erased, ts, max(start, b.BaseOffset())); err != nil || o >= 0 {
 				return o, t, b.LeaderEpoch(), err
 			}
 		}
@@ -82,12 +84,17 @@ func (lr *logReader) timeInSegment(s *segment, ts, start, limit int64) (int64, i
 }
 
 // recordAt returns the offset and the timestamp of the batch's first record from offset from on
-// whose timestamp is at least ts; -1, -1 if there is none.
-func (lr *logReader) recordAt(b record.Batch, ts, from int64) (int64, int64, error) {
-	if b.TimestampType() == record.LogAppendTime {
+// whose timestamp is at least ts; -1, -1 if there is none. erased may be nil.
+func (lr *logReader) recordAt(b record.Batch, erased *erasure.Set, ts, from int64) (int64, int64, error) {
+	b, err := lr.withoutErased(erased, b)
+	if err != nil {
+		return -1, -1, err
+	}
+
+	if b.TimestampType() == record.LogAppendTime && !lacksRecords(b) {
 		return from, b.MaxTimestamp(), nil
 	}
-	it := b.Iter(lr.codecs(), record.OutputLimit(lr.opts.Load().MaxMessageBytes))
+	it := b.Iter(lr.codecs(), lr.outputLimit())
 	defer it.Close()
 	var r record.Record
 	for it.Next(&r) {
@@ -134,7 +141,59 @@ func (lr *logReader) maxTimestamp(limit int64) (offset, timestamp int64, epoch i
 	if best.time < 0 {
 		return -1, -1, -1, nil
 	}
-	return lr.offsetForTime(best.time, limit)
+
+	offset, timestamp, epoch, err = lr.offsetForTime(best.time, limit)
+	if err != nil || offset >= 0 {
+		return offset, timestamp, epoch, err
+	}
+
+	// That record was erased or compacted away, and only its batch or its segment still has the timestamp.
+	greatest, err := lr.greatestOfRecords(limit)
+	if err != nil || greatest < 0 {
+		return -1, -1, -1, err
+	}
+	return lr.offsetForTime(greatest, limit)
+}
+
+// greatestOfRecords returns the greatest timestamp of the batches below limit that still have records, or -1. It reads the
+// segments that may have it, newest first.
+func (lr *logReader) greatestOfRecords(limit int64) (greatest int64, err error) {
+	var read Slice
+	defer read.Release()
+
+	lr.store.st.Lock()
+	segs, start := lr.store.segs, lr.store.start
+	lr.store.st.Unlock()
+
+	greatest = -1
+	for i, s := range slices.Backward(segs) {
+		lr.store.st.Lock()
+		most := s.greatest.time
+		lr.store.st.Unlock()
+
+		end := min(limit, segs.endOf(i, limit))
+		for next := max(start, s.Base); next < end && greatest < most; {
+			err := lr.read(&read, next, end, rewriteStep, true, ReadBytes.As(iosched.Consume))
+			if d, damaged := errors.AsType[*Damage](err); damaged {
+				next = max(next+1, d.To)
+				continue
+			}
+			if errors.Is(err, code.OffsetOutOfRange) || err == nil && read.n == 0 {
+				break
+			}
+			if err != nil {
+				return -1, err
+			}
+
+			for b := record.Batch(read.b); len(b) > 0; b = b[b.Size():] {
+				if b.Count() > 0 {
+					greatest = max(greatest, b.MaxTimestamp())
+				}
+			}
+			next = read.next
+		}
+	}
+	return greatest, nil
 }
 
 // greatestIn returns the greatest timestamp in a segment between start and limit.

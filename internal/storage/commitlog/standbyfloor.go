@@ -141,6 +141,12 @@ func (lc *LogCompactor) setFirstOptions(o *Options) {
 	lc.store.st.Lock()
 	defer lc.store.st.Unlock()
 	lc.floor.purged = 0
+
+	purges := &lc.cleaned.purges
+	if !o.Compact && lc.cleaned.to == 0 {
+		purges.end -= purges.assumed
+	}
+	purges.assumed = 0
 }
 
 // compactedBefore returns the offset before which a cleaner is known to have used records, apart from the stored reach. st is

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/klamm/klamm/internal/protocol/erasure"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog/indexfile"
 	"github.com/klamm/klamm/internal/storage/commitlog/layout"
@@ -21,6 +22,9 @@ type segmentStore struct {
 	*logBase
 	held atomic.Pointer[Damage] // why appends are refused, or nil
 
+	// erased is the set from SetErased, or nil if that is empty. It changes with st held.
+	erased atomic.Pointer[erasure.Set]
+
 	// saving allows one write to the index files at a time. Nobody waits for it.
 	saving sync.Mutex
 
@@ -30,6 +34,9 @@ type segmentStore struct {
 	segmentState
 	truncations uint32  // counts truncations since the log was opened
 	views       []*View // the open ones
+	copies      copyLock
+	// erasures counts the changes of erased, and erasedAt is the count for which Erase has last succeeded.
+	erasures, erasedAt uint32
 }
 
 // epochAt implements Log.EpochAt.
@@ -272,7 +279,7 @@ func (ss *segmentStore) replacement(old segmentList, until int64) *segment {
 //	retention   old are the first segments, and the log begins at start from now on
 //	reset       old are all, and only generations from since on count
 //	truncation  old are the last ones, and with is empty
-//	cleaning    with holds what is left of old, and with.until is where they end
+//	cleaning    with holds what is left of old, and with.until is where they end; so it is in a repair or a rewrite
 //
 // It takes effect by renaming one file in the partition's directory: either the file of with,
 // which is complete and has .tmp added to its name, or the file that marks the log's start. A crash

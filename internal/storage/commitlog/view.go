@@ -3,8 +3,11 @@ package commitlog
 import (
 	"errors"
 	"io"
+	"math"
 	"slices"
+	"sync/atomic"
 
+	"github.com/klamm/klamm/internal/protocol/erasure"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog/leaderepoch"
 	"github.com/klamm/klamm/internal/storage/iosched"
@@ -12,24 +15,26 @@ import (
 
 // View is the committed part of a log as it was at one moment. It stays readable whatever retention, DeleteRecords and
 // compaction do later, because it keeps the files open that they replace. They do not wait for it.
+// It never returns erased records, and ends if it keeps a file open that may have some.
 type View struct {
 	// Start is the log's start, End its high watermark, and Purged what LogCompactor.Purged returned.
 	Start, End, Purged int64
 
 	store       *segmentStore
-	segs        segmentList
 	eps         leaderepoch.History
 	truncations uint32
 	// missing has the offsets that no segment has.
 	missing []*Damage
+	hidden  atomic.Pointer[hiddenSets]
 
 	// The store's st guards these.
+	segs   segmentList // Log.Erase replaces single ones
 	kept   map[*segment]*handle
 	closed bool
 }
 
-// ErrViewEnded is the error of a view that was closed, or whose log was truncated or removed.
-var ErrViewEnded = errors.New("the log has been truncated, moved or deleted, or its disk needs the space")
+// ErrViewEnded is the error of a view that was closed, or whose log was truncated or removed, or has erased records.
+var ErrViewEnded = errors.New("the log has been truncated, moved or deleted, records were erased, or its disk needs the space")
 
 // View returns the log up to its high watermark. It does no I/O. The caller closes it.
 func (l *Log) View() *View {
@@ -47,6 +52,7 @@ func (l *Log) View() *View {
 		truncations: ss.truncations,
 	}
 	v.missing = ss.damageIn(nil)
+	v.hide(ss.erased.Load())
 	ss.views = append(ss.views, v)
 	return v
 }
@@ -84,8 +90,9 @@ func (v *View) Read(from int64, visit func(record.Batch) error) error {
 		return v.missing[i]
 	}
 
-	for i := max(0, v.segs.search(from)); i < len(v.segs) && v.segs[i].Base < v.End; i++ {
-		err := v.readSegment(v.segs[i], from, min(v.End, v.segs.endOf(i, v.End)), visit)
+	segs := v.segments()
+	for i := max(0, segs.search(from)); i < len(segs) && segs[i].Base < v.End; i++ {
+		err := v.readSegment(i, from, min(v.End, segs.endOf(i, v.End)), visit)
 		if ended := v.ended(); ended != nil { // a truncation may have changed the bytes
 			return ended
 		}
@@ -96,11 +103,22 @@ func (v *View) Read(from int64, visit func(record.Batch) error) error {
 	return nil
 }
 
+// segments returns the view's segments. Their number and their offsets never change.
+func (v *View) segments() segmentList {
+	v.store.st.Lock()
+	defer v.store.st.Unlock()
+	return v.segs
+}
+
 // viewStep is how much a view reads at a time.
 const viewStep = 256 << 10
 
-func (v *View) readSegment(s *segment, from, end int64, visit func(record.Batch) error) error {
+func (v *View) readSegment(i int, from, end int64, visit func(record.Batch) error) error {
+	s := v.segments()[i]
 	h, err := v.acquire(s)
+	if err == errDropped && v.segments()[i] != s {
+		return v.readSegment(i, from, end, visit)
+	}
 	if err != nil {
 		return err
 	}
@@ -130,7 +148,11 @@ func (v *View) readSegment(s *segment, from, end int64, visit func(record.Batch)
 		}
 
 		if b.NextOffset() > from {
-			if err := visit(b); err != nil {
+			left, err := v.withoutErased(b)
+			if err == nil {
+				err = visit(left)
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -181,6 +203,25 @@ func (v *View) ended() error {
 		return ErrViewEnded
 	}
 	return nil
+}
+
+// endViewsKeeping closes the views that keep a replaced segment open which may have records of a set.
+func (ss *segmentStore) endViewsKeeping(set *erasure.Set) {
+	var affected []*View
+	ss.st.Lock()
+	for _, v := range ss.views {
+		for i, s := range v.segs {
+			if v.kept[s] != nil && set.Overlaps(s.Base, v.segs.endOf(i, math.MaxInt64)-1) {
+				affected = append(affected, v)
+				break
+			}
+		}
+	}
+	ss.st.Unlock()
+
+	for _, v := range affected {
+		v.Close()
+	}
 }
 
 // keepForViews opens a replaced segment for the views that have it. It comes after the change is published, so that no

@@ -31,29 +31,48 @@ func (m *Monitor) HasDeleted() bool {
 
 // RemoveDue removes what is due at now.
 func (m *Monitor) RemoveDue(now time.Time) {
-	m.remove(func(p deletedPath) bool { return !p.due.After(now) })
+	_ = m.remove(func(p deletedPath) bool { return !p.due.After(now) }) // it is logged
 }
 
-// RemoveAll removes everything that waits for it.
-func (m *Monitor) RemoveAll() {
-	m.remove(func(deletedPath) bool { return true })
-}
-
-func (m *Monitor) remove(chosen func(deletedPath) bool) {
-	var names []string
+// RemoveAll removes everything that waits for it, and tries again what could not be removed earlier. It logs its errors, and also
+// returns them for callers that rely on the files being gone.
+func (m *Monitor) RemoveAll() error {
 	m.mu.Lock()
-	m.deleted = slices.DeleteFunc(m.deleted, func(p deletedPath) bool {
-		if !chosen(p) {
-			return false
-		}
-		names = append(names, p.name)
-		return true
-	})
+	m.deleted = append(m.deleted, m.stuck...)
+	m.stuck = nil
 	m.mu.Unlock()
 
-	for _, name := range names {
-		if err := disk.RemoveAll(m.fs, name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			m.opt.Logger.Warn("a deleted file could not be removed", "event", "file_not_removed", "path", name, "err", err)
+	return m.remove(func(deletedPath) bool { return true })
+}
+
+// remove removes the chosen paths. Each stays in the list until it is gone, so that no call returns while another one is still
+// removing a path that both have chosen.
+func (m *Monitor) remove(chosen func(deletedPath) bool) (failed error) {
+	m.mu.Lock()
+	var paths []deletedPath
+	for _, p := range m.deleted {
+		if chosen(p) {
+			paths = append(paths, p)
 		}
 	}
+	m.mu.Unlock()
+	if len(paths) == 0 {
+		return nil
+	}
+
+	done := map[deletedPath]bool{}
+	var stuck []deletedPath
+	for _, p := range paths {
+		done[p] = true
+		if err := disk.RemoveAll(m.fs, p.name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			m.opt.Logger.Warn("a deleted file could not be removed", "event", "file_not_removed", "path", p.name, "err", err)
+			stuck, failed = append(stuck, p), err
+		}
+	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.deleted = slices.DeleteFunc(m.deleted, func(p deletedPath) bool { return done[p] })
+	m.stuck = append(m.stuck, stuck...)
+	return failed
 }

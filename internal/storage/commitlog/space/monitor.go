@@ -54,6 +54,8 @@ type Monitor struct {
 	mu sync.Mutex // guards deleted, and is never held across I/O
 	// deleted are files and directories that nothing refers to any more, so they may be removed before their time.
 	deleted []deletedPath
+	// stuck are those that could not be removed.
+	stuck []deletedPath
 }
 
 // NewMonitor returns the monitor of a directory. It changes nothing on the disk.
@@ -94,7 +96,7 @@ func (m *Monitor) ClearFull() {
 func (m *Monitor) Check() {
 	_, free, err := m.measure()
 	if err == nil && (m.Full() || m.tooLittle(free)) && m.HasDeleted() {
-		m.RemoveAll()
+		_ = m.RemoveAll() // it is logged
 		_, free, err = m.measure()
 	}
 	if err != nil {

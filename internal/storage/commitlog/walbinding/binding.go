@@ -95,6 +95,8 @@ type Binding struct {
 	commits commitSlots
 	// lock locks home, or nil.
 	lock disk.Unlocker
+	// onlyLog says that CheckOnlyLog has found no log that was set aside.
+	onlyLog bool
 }
 
 // New returns the binding of a log directory whose store has that record. It changes nothing on the disk.
