@@ -294,6 +294,9 @@ func (a *appending) write() error {
 	pos := s.size
 	l.store.st.Lock()
 	shared := l.flusher.sharing(s, a.bytes, a.o)
+	if shared {
+		s.walRound = stillShared
+	}
 	point := l.flusher.flushed
 	a.flush = l.flusher.noteAppend(a.from, a.next, a.bytes, a.clock, shared) >= a.o.FlushMessages
 	l.store.eps = l.store.eps.Note(a.epoch, a.from)

@@ -125,10 +125,12 @@ func (c *Cleaner) work(ctx context.Context, o CleanerOptions) {
 
 // cleanOne cleans the dirtiest log. It returns false if there is none, or if it has to wait.
 func (c *Cleaner) cleanOne(ctx context.Context, o CleanerOptions) bool {
-	l, what := c.choose()
+	l, what, active := c.choose()
+	sealed := sealAll(active)
 	if l == nil {
-		return false
+		return sealed
 	}
+
 	n := int64(o.Threads)
 	memory := cleanerMemory{min(o.DedupeBytes, c.most) / n, o.LoadFactor, int(min(max(o.BufferBytes/n/2, 16<<10), 1<<30))}
 	done, err := l.clean(ctx, what, memory, c.pace.wait)
@@ -158,18 +160,40 @@ func (c *Cleaner) cleanOne(ctx context.Context, o CleanerOptions) bool {
 	return err == nil || state != idle
 }
 
-// choose returns the dirtiest log that is due, and marks it as busy.
-func (c *Cleaner) choose() (dirtiest *Log, what cleanable) {
+// activeSegment is the last segment of a log.
+type activeSegment struct {
+	log     *Log
+	segment *segment
+}
+
+// sealAll seals segments so that they can be cleaned, and reports whether it has sealed any.
+func sealAll(active []activeSegment) (sealed bool) {
+	for _, a := range active {
+		if l := a.log; !l.d.Full() {
+			rolled, _ := l.rollEarly(a.segment, l.Now().UnixMilli(), l.opts.Load().SegmentMs) // the log has dealt with the error
+			sealed = sealed || rolled
+		}
+	}
+	return sealed
+}
+
+// choose returns the dirtiest log that is due, and marks it as busy. It also returns the active segments that are due.
+func (c *Cleaner) choose() (dirtiest *Log, what cleanable, active []activeSegment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.ran = time.Now()
 	greatest, delay := 0.0, int64(0)
 	for l := range c.compacted() {
+		w := l.compactor.cleanable(l.Now().UnixMilli())
+		delay = max(delay, w.overdue)
 		if c.logs[l] != idle {
 			continue
 		}
-		w := l.compactor.cleanable(l.Now().UnixMilli())
-		greatest, delay = max(greatest, w.ratio()), max(delay, w.delay)
+
+		if w.seal != nil {
+			active = append(active, activeSegment{l, w.seal})
+		}
+		greatest = max(greatest, w.ratio())
 		if w.due(l.opts.Load()) && (dirtiest == nil || w.ratio() > what.ratio()) {
 			dirtiest, what = l, w
 		}
@@ -178,10 +202,10 @@ func (c *Cleaner) choose() (dirtiest *Log, what cleanable) {
 	c.metrics.delay.Store(delay / 1000)
 	if dirtiest != nil {
 		c.logs[dirtiest] = busy
-		return dirtiest, what
+		return dirtiest, what, active
 	}
 	maps.DeleteFunc(c.logs, func(_ *Log, s cleanerState) bool { return s == postponed }) // tried again after the next pause
-	return nil, what
+	return nil, what, active
 }
 
 // compacted yields the open logs whose cleanup.policy contains compact. mu is held.

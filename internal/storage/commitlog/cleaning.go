@@ -89,11 +89,7 @@ func (c *cleaning) each(s *segment, from, end int64, f func(b record.Batch, last
 			err = outOfOrder(b, w.off)
 		}
 		if err != nil {
-			d, err := c.store.damaged(s, w, err)
-			if err == nil {
-				err = d
-			}
-			return err
+			return c.store.damageAt(s, w, err)
 		}
 		more := true
 		if b.LastOffset() >= from {

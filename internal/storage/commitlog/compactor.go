@@ -3,6 +3,7 @@ package commitlog
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -31,6 +32,22 @@ type cleanState struct {
 	at     int64 // when the last cleaning ran, in ms, or 0 for never
 	err    error // why a cleaner has given up, or nil
 	purges purges
+	// horizon is when the first tombstone expires that the last cleaning has kept, in ms. It is not stored, and 0 if it is unknown.
+	horizon int64
+}
+
+// tombstonesDue reports whether a cleaning should purge tombstones at now, even if nothing is dirty. Only a topic with
+// max.compaction.lag.ms asks for that. Each cleaning may find new tombstones, so they are at least some time apart.
+func (c *cleanState) tombstonesDue(o *Options, now int64) bool {
+	switch {
+	case o.MaxCompactionLagMs == math.MaxInt64 || c.at == 0:
+		return false
+	case now-c.at < max(min(o.MaxCompactionLagMs, o.DeleteRetentionMs), minRollInterval):
+		return false
+	case c.horizon == 0:
+		return now-c.at >= o.DeleteRetentionMs
+	}
+	return now >= c.horizon
 }
 
 // truncate forgets what is known from offset end on, and all pins.
@@ -48,6 +65,13 @@ type cleanable struct {
 	dirty       int64  // bytes of the others
 	delay       int64  // ms since records have had to be cleaned because of max.compaction.lag.ms, or 0
 	truncations uint32 // see segmentStore
+
+	// tombstones says that some have expired in the clean segments.
+	tombstones bool
+	// overdue is delay for all dirty records, also those that cannot be cleaned now.
+	overdue int64
+	// seal is the active segment if it has to be sealed so that its records can be cleaned, and otherwise nil.
+	seal *segment
 }
 
 // choose adds the sealed segments that end at or before offset stable and are old enough at now, in ms.
@@ -68,12 +92,18 @@ func (c *cleanable) choose(segs segmentList, stable int64, o *Options, now int64
 				break
 			}
 			c.dirty += s.size
-			if age := now - s.firstTime; s.firstTime > 0 && age > o.MaxCompactionLagMs {
-				c.delay = max(c.delay, age-o.MaxCompactionLagMs)
-			}
+			c.delay = max(c.delay, s.compactionDelay(o, now))
 		}
 		c.segs, c.to = segs[:i+1], next
 	}
+}
+
+// compactionDelay returns by how many ms the first record of a segment has passed max.compaction.lag.ms, or 0. st is held.
+func (s *segment) compactionDelay(o *Options, now int64) int64 {
+	if age := now - s.oldest(); s.size > 0 && age > o.MaxCompactionLagMs {
+		return age - o.MaxCompactionLagMs
+	}
+	return 0
 }
 
 // ratio returns which part of the bytes is dirty.
@@ -84,9 +114,9 @@ func (c *cleanable) ratio() float64 {
 	return float64(c.dirty) / float64(c.clean+c.dirty)
 }
 
-// due reports whether the log has to be cleaned now, by Kafka's rules.
+// due reports whether the log has to be cleaned now: by Kafka's rules, or for its tombstones.
 func (c *cleanable) due(o *Options) bool {
-	return c.dirty > 0 && (c.delay > 0 || c.ratio() > o.MinCleanableRatio)
+	return c.tombstones || c.dirty > 0 && (c.delay > 0 || c.ratio() > o.MinCleanableRatio)
 }
 
 // next returns the offset after segment i.
@@ -115,17 +145,30 @@ func (lc *LogCompactor) cleanable(now int64) cleanable {
 	if c.from < lc.store.start || c.from > lc.store.end {
 		c.from = lc.store.start
 	}
-	c.choose(lc.store.segs, lc.final(), o, now)
+
+	segs := lc.store.segs
+	c.choose(segs, lc.final(), o, now)
+	c.tombstones = len(c.segs) > 0 && c.from <= c.to && lc.cleaned.tombstonesDue(o, now)
+
+	for i, s := range segs {
+		if segs.endOf(i, lc.store.end) > c.from {
+			c.overdue = max(c.overdue, s.compactionDelay(o, now))
+		}
+	}
+	if s := segs.last(); s != nil && s.dueForCompaction(o, now) {
+		c.seal = s
+	}
 	return c
 }
 
 // noteCleaned notes that a cleaning has seen all records before offset to at the time ms, unless the log was truncated meanwhile.
-func (lc *LogCompactor) noteCleaned(to, ms int64, truncations uint32) {
+// horizon is cleanState.horizon.
+func (lc *LogCompactor) noteCleaned(to, ms, horizon int64, truncations uint32) {
 	lc.store.st.Lock()
 	defer lc.store.st.Unlock()
 
 	if lc.store.truncations == truncations && to <= lc.floorLimit() {
-		lc.cleaned.to, lc.cleaned.at = to, ms
+		lc.cleaned.to, lc.cleaned.at, lc.cleaned.horizon = to, ms, horizon
 		lc.store.stale = true
 	}
 }
@@ -148,7 +191,7 @@ func (l *Log) clean(ctx context.Context, c cleanable, memory cleanerMemory, pace
 	if err != nil {
 		return Cleaned{}, err
 	}
-	l.compactor.noteCleaned(w.filter.Indexed(), w.now, c.truncations)
+	l.compactor.noteCleaned(w.filter.Indexed(), w.now, w.filter.NextHorizon(), c.truncations)
 
 	w.stats.From, w.stats.To = c.from, w.filter.Indexed()
 	w.stats.RecordsBefore, w.stats.RecordsAfter = w.filter.Records()

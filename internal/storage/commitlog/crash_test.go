@@ -293,6 +293,8 @@ func (c *crasher) step() error {
 	switch {
 	case r < 4:
 		return c.erase()
+	case r < 7:
+		return c.trim()
 	case r < 53:
 		return c.append()
 	case r < 78:

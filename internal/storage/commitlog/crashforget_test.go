@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"time"
 
 	"github.com/klamm/klamm/internal/protocol/erasure"
 	"github.com/klamm/klamm/internal/protocol/record"
@@ -24,6 +25,8 @@ type forgetModel struct {
 	gone   []string
 	// appended has the records that were appended lately, also those that the log has lost since.
 	appended []markedRecord
+	// checked is the time of the last check for deleted records, in ms.
+	checked int64
 }
 
 type markedRecord struct {
@@ -138,4 +141,46 @@ func (c *crasher) erase() error {
 	f.pending = erasure.Set{}
 	c.l.SetErased(f.pending)
 	return errors.Join(f.checkFiles(c.mem), compare(c.l, &c.m))
+}
+
+// trim moves the log's start, and lets the records before it leave their segment.
+func (c *crasher) trim() error {
+	c.mem.SetCapacity(0)
+	if err := c.advance(); err != nil || c.broken || c.m.start > c.m.end() {
+		return err
+	}
+
+	var straddling *modelBatch
+	if len(c.m.batches) > 0 && c.m.batches[0].base < c.m.start {
+		straddling = &c.m.batches[0]
+		straddling.left = c.l.withoutRecordsBefore(straddling.b, c.m.start)
+		straddling.cleaned = !bytes.Equal(straddling.left, straddling.b)
+	}
+
+	// The first check notices the segment, and it is due at the second.
+	purged := c.l.Compactor().Purged()
+	for range 2 {
+		c.forget.checked += maxPartlyDeleted
+		if err := c.l.trim(context.Background(), c.forget.checked); err != nil {
+			return err
+		}
+	}
+	if straddling != nil {
+		*straddling = modelBatch{base: straddling.base, next: straddling.next, b: straddling.left}
+	}
+	if c.l.Compactor().Purged() != purged {
+		return errors.New("a trim counts as a purge")
+	}
+
+	c.d.Forget(context.Background(), time.UnixMilli(c.forget.checked))
+	c.d.space.RemoveDue(time.Now().Add(time.Hour))
+
+	// Only an erasure looks for the ends that truncations have cut off, and for what an abandoned volume has.
+	for _, r := range c.forget.appended {
+		deleted := r.Offset < c.m.start && r.Epoch == c.epoch && !c.d.wal.LeftVolume()
+		if found := filesWith(c.mem, "data", r.mark); deleted && len(found) > 0 {
+			return fmt.Errorf("the record at offset %d is in %v, and the log starts at %d", r.Offset, found, c.m.start)
+		}
+	}
+	return compare(c.l, &c.m)
 }

@@ -124,6 +124,15 @@ func (ss *segmentStore) damaged(s *segment, w *walker, reason error) (*Damage, e
 	return d, nil
 }
 
+// damageAt is damaged for a walk that ends there. It returns the damage as the error.
+func (ss *segmentStore) damageAt(s *segment, w *walker, reason error) error {
+	d, err := ss.damaged(s, w, reason)
+	if err != nil {
+		return err
+	}
+	return d
+}
+
 // measure returns the damage that begins at the walker's position in s, or in the batch before it.
 func (ss *segmentStore) measure(s *segment, w *walker, reason error) (*Damage, error) {
 	ss.st.Lock()

@@ -54,6 +54,7 @@ type Dir struct {
 	scrubber       *Scrubber
 	activity       activity
 	failedRemovals failedRemovals
+	retained       chan struct{} // has a value after a check of retention, until Forget follows it
 
 	// What the logs share.
 	cache        *TailCache

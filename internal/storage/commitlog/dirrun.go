@@ -17,6 +17,7 @@ func (d *Dir) Run(ctx context.Context) error {
 	}
 	inner, cancel := context.WithCancel(ctx)
 	others.Go(func() { d.maintain(inner) })
+	others.Go(func() { d.forgetOnRequest(inner) })
 	others.Go(func() { d.checkpoints.run(inner) })
 	others.Go(func() { d.readUnread(inner) })
 	others.Go(func() { d.scrubber.run(inner) })

@@ -88,6 +88,7 @@ func newDir(f disk.FS, dir string, o DirOptions, meta Meta, lock disk.Unlocker) 
 		watermarks:   journal.NewWatermarks(f, dir),
 		device:       o.Devices.Get(disk.DeviceOf(f, dir)),
 		activity:     activity{wake: make(chan struct{}, 1)},
+		retained:     make(chan struct{}, 1),
 		cache:        o.TailCache,
 		indexes:      o.Indexes,
 		openSegments: openSegments{limit: o.MaxOpenSealed},

@@ -106,7 +106,10 @@ func (l *Log) eraseSegment(ctx context.Context, set *erasure.Set, s *segment, en
 		return 0, err
 	}
 
-	w := rewrite{log: l, old: s, base: s.Base, forViews: true}
+	l.store.st.Lock()
+	w := rewrite{log: l, old: s, base: s.Base, forViews: true, truncations: l.store.truncations}
+	l.store.st.Unlock()
+
 	w.filter = func(b record.Batch) (record.Batch, error) { return l.withoutErased(set, b) }
 	if err := w.run(ctx); err != nil {
 		return 0, err

@@ -48,6 +48,7 @@ func (d *Dir) maintain(ctx context.Context) {
 			if !tickTime.Before(retention) {
 				retention = tickTime.Add(d.opt.RetentionCheckInterval)
 				d.Retain(ctx, now)
+				cadence.Wake(d.retained)
 			}
 
 			interval := time.Second

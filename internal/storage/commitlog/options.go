@@ -20,7 +20,8 @@ type Options struct {
 	// 2 GiB - 1 (segment.bytes).
 	SegmentBytes int64
 	// SegmentMs starts a new segment when a batch's timestamp is that much later than the
-	// first one in the segment; 0 means never (segment.ms). SegmentJitterMs is the most that
+	// first one in the segment, or when a compacted log has had no append for that long;
+	// 0 means never (segment.ms). SegmentJitterMs is the most that
 	// is subtracted from it, at random for each segment (segment.jitter.ms).
 	SegmentMs, SegmentJitterMs int64
 	// IndexIntervalBytes is the distance between two index entries, at least 16 KiB

@@ -202,7 +202,11 @@ func (l *Log) AdvanceStart(offset int64) error {
 		return code.Errorf(code.OffsetOutOfRange, "cannot move the start of %s to %d, which is after its high watermark %d",
 			l.name(), offset, hw)
 	}
+	return l.moveStart(offset, segs)
+}
 
+// moveStart lets the log begin at offset, and deletes those of its segments, segs, that are before it. change is held.
+func (l *Log) moveStart(offset int64, segs segmentList) error {
 	old := segs.before(offset)
 	if len(old) == 0 {
 		return l.startAt(offset, nil)
@@ -211,7 +215,7 @@ func (l *Log) AdvanceStart(offset int64) error {
 	return l.producers.withSeed(first, l.producers.SeedAt(first), func() error { return l.startAt(offset, old) })
 }
 
-// startAt implements AdvanceStart. old are the segments before offset. change is held.
+// startAt implements moveStart. old are the segments before offset. change is held.
 func (l *Log) startAt(offset int64, old segmentList) error {
 	return l.store.replace(old, nil, offset, 0, func() {
 		l.mu.Lock()
@@ -272,12 +276,16 @@ func (l *Log) expired(o *Options, ms int64) (int64, error) {
 	hw, size := l.store.hw, l.store.segs.size()
 	l.store.st.Unlock()
 	if n := len(l.store.segs); n > 0 && o.RetentionMs >= 0 {
-		// Only the broker's clock can end the active segment. Otherwise a producer with a
-		// wrong clock could delete records that nobody had time to read.
+		// Only the broker's clock can end an active segment that is then deleted at once. Otherwise a
+		// producer with a wrong clock could delete records that nobody had time to read.
+		var err error
 		if s := l.store.segs[n-1]; s.size > 0 && l.store.end <= hw && ms-s.appended > o.RetentionMs {
-			if err := l.summarizer.roll(l.store.end); err != nil {
-				return 0, err
-			}
+			err = l.summarizer.roll(l.store.end)
+		} else if s.straddlesRetention(o, ms) {
+			_, err = l.rollEarlyLocked(s, ms, o.RetentionMs)
+		}
+		if err != nil {
+			return 0, err
 		}
 	}
 	return l.store.segs.retainFrom(o, l.store.start, hw, size, ms), nil

@@ -29,8 +29,9 @@ type rewrite struct {
 	filter func(record.Batch) (record.Batch, error)
 	// forViews gives the new segment to the open views too. Otherwise they keep the old one.
 	forViews bool
-
+	// truncations is the store's count from before base was chosen.
 	truncations uint32
+
 	// removed counts the records that filter has taken out.
 	removed int
 }
@@ -112,7 +113,6 @@ func (w *rewrite) replacement() (*segment, error) {
 	ss := &w.log.store
 	ss.st.Lock()
 	segs := ss.segs
-	w.truncations = ss.truncations
 	ss.st.Unlock()
 
 	old := segmentList{w.old}
@@ -151,11 +151,7 @@ func (w *rewrite) copy(ctx context.Context, out *segmentCopy) error {
 			err = outOfOrder(b, from.off)
 		}
 		if err != nil {
-			d, err := ss.damaged(w.old, from, err)
-			if err == nil {
-				err = d
-			}
-			return err
+			return ss.damageAt(w.old, from, err)
 		}
 
 		if err := w.add(out, b); err != nil {

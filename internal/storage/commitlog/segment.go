@@ -33,6 +33,11 @@ type segment struct {
 	// trimmed is how many bytes are before the offset trimmedTo, which SizeFrom was asked for last.
 	trimmed, trimmedTo int64
 
+	// partlyDeleted is when a check first found the log's start inside it, in ms, or 0. It has no record before clearTo.
+	partlyDeleted, clearTo int64
+	// walRound is the last round of the write-ahead log that may have its batches: 0 for none, or stillShared.
+	walRound uint64
+
 	fresh freshBytes
 	// full means that it is not appended to, because a copy may replace it (damage), or by its name (cleaned).
 	full atomic.Bool

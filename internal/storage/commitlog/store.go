@@ -316,6 +316,7 @@ func (ss *segmentStore) remove(s *segment) {
 		h.release()
 	}
 	ss.dir().delete(s.SegmentID, ss.opts.Load())
+	ss.d.noteObsolete(ss.walRound(s))
 }
 
 // syncNames makes the partition's directory and the names of its files durable.

@@ -18,6 +18,7 @@ type segmentWriter struct {
 
 	sealed      bool         // the directory is stopping, or the log is being set aside; appends are refused from then on
 	appended    int64        // bytes since the log was opened, to tell busy logs from idle ones
+	rolledEarly int64        // when Log.rollEarly has last sealed a segment, in ms, or 0
 	dirtyRanges atomic.Int32 // in the queue of the directory's writeback
 	copying     atomic.Bool  // Log.WriteOut was called after the last append, and so will probably follow the next
 }
@@ -121,11 +122,15 @@ func (sw *segmentWriter) roll(base int64) error {
 	if _, err := sw.begin(base); err != nil {
 		return sw.wrote(err)
 	}
+
+	round := sw.store.walRound(s)
+	sw.store.st.Lock()
+	s.walRound = round
 	if !sw.opts.Load().FlushBeforeAck {
-		sw.store.st.Lock()
 		sw.queueDirty(s, s.size, 1)
-		sw.store.st.Unlock()
 	}
+	sw.store.st.Unlock()
+
 	sw.d.openSegments.add(sw.store, s)
 	return nil
 }

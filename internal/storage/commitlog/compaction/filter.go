@@ -66,6 +66,8 @@ type Filter struct {
 	end int64
 	// read and kept count the records that Apply was given, and has returned.
 	read, kept int64
+	// nextHorizon is the earliest delete horizon of a tombstone that stays.
+	nextHorizon int64
 
 	// These are about the batches since BeginSegment.
 	pinned int64   // tombstones and markers from this offset on stay
@@ -88,6 +90,8 @@ func NewFilter(o Options, known []producer.Producer, aborted []producer.Aborted)
 		indexed:   o.From,
 		open:      map[int64]bool{},
 		end:       o.Start,
+
+		nextHorizon: math.MaxInt64,
 	}
 }
 
@@ -110,6 +114,9 @@ func (f *Filter) Purged() (markers []int64, end int64) { return f.gone, f.purged
 
 // Records returns how many records Apply was given, and how many of them stay.
 func (f *Filter) Records() (read, kept int64) { return f.read, f.kept }
+
+// NextHorizon returns when the first of the tombstones expires that Apply has kept, in ms, or math.MaxInt64 if there is none.
+func (f *Filter) NextHorizon() int64 { return f.nextHorizon }
 
 // MemoryUsed returns which part of the memory for keys is used.
 func (f *Filter) MemoryUsed() float64 { return f.keys.used() }
@@ -209,13 +216,18 @@ func (f *Filter) records(b record.Batch) (record.Batch, error) {
 		return nil, err
 	}
 	mark := tombstones && !b.HasDeleteHorizon()
+	if mark {
+		horizon = f.horizon()
+	}
+	if tombstones {
+		f.nextHorizon = min(f.nextHorizon, horizon)
+	}
+
 	switch {
 	case len(f.stay) == 0:
 		return nil, nil
 	case len(f.stay) == int(b.Count()) && !mark:
 		return b, nil
-	case mark:
-		horizon = f.horizon()
 	}
 	return f.rebuild(b, f.stay, horizon)
 }
