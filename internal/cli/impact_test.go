@@ -60,7 +60,7 @@ func TestAShorterRetentionNeedsConfirmationIfRecordsWouldBeLost(t *testing.T) {
 	c.run("topic alter orders --unset retention.ms --dry-run", "warning: .* beyond retention.ms=604800000\n")
 	c.run("topic alter orders --set cleanup.policy=compact --dry-run", "warning: .* by compaction")
 	c.expect(app.ExitOK, "1\n2\n", "produce orders --timestamp 2020-01-01")
-	c.run("topic alter orders --set retention.ms=0 -q -y", `warning: .* which is about \d records now`)
+	c.run("topic alter orders --set retention.ms=0 -q -y", `warning: .* which is about \d records now; deletion begins at the next retention check, and takes up to 5 min`)
 }
 
 func TestAScriptLosesNoRecordsToAnUnconfirmedChange(t *testing.T) {

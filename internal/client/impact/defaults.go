@@ -112,8 +112,9 @@ func (d Defaults) lossyChanges(ctx context.Context, cl *client.Client) (changes 
 	}
 
 	const atOnce = 2000
+	keys := append(slices.Clone(limitKeys), keyDurable)
 	for names := range slices.Chunk(listed.Names(), atOnce) {
-		configs := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: names, Keys: limitKeys})
+		configs := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: names, Keys: keys})
 		for _, name := range names {
 			if err := configs[name].Err; err != nil {
 				missing = fmt.Errorf("the configuration of topic %s cannot be read: %s", name, health.ErrorText(err))
@@ -195,17 +196,21 @@ func hasReplica(t kadm.TopicDetail, broker int32) bool {
 // summarize returns a sentence for each kind of loss, with the topics that have it.
 func summarize(impacts []Impact) (all []string) {
 	names := map[string][]string{}
-	expired := map[string]int64{}
+	sums := map[string]Impact{}
 	for _, i := range impacts {
 		names[i.Loss] = append(names[i.Loss], i.Topic)
-		expired[i.Loss] += i.Expired
+		if sum := sums[i.Loss]; sum.Expired > 0 {
+			i.Expired += sum.Expired
+			i.expiry = sum.expiry
+		}
+		sums[i.Loss] = i
 	}
 
 	for _, loss := range slices.Sorted(maps.Keys(names)) {
 		all = append(all, fmt.Sprintf("in %s (%s), the change deletes %s",
 			humanize.Count(len(names[loss]), "topic"),
 			humanize.Some(names[loss], maxNamedTopics, "and more"),
-			Impact{Loss: loss, Expired: expired[loss]}.LossText()))
+			sums[loss].LossText()))
 	}
 	return all
 }

@@ -28,7 +28,7 @@ type Impact struct {
 	Topic string `json:"topic"`
 	// Loss says which records can go that would otherwise stay, or is empty.
 	Loss string `json:"loss"`
-	// Expired is about how many records a shorter retention deletes at once. It is 0 if that is unknown.
+	// Expired is about how many records are already beyond a shorter retention. It is 0 if that is unknown.
 	Expired int64 `json:"expired_records"`
 	// Jobs are those that the change concerns.
 	Jobs []Use `json:"jobs"`
@@ -39,6 +39,8 @@ type Impact struct {
 	StrandsKeys bool `json:"-"`
 
 	deletes bool
+	// expiry says when the Expired records go.
+	expiry string
 }
 
 // Of returns the impact of each change. It may add to what jobs knows, and to what it misses.
@@ -85,6 +87,7 @@ func countExpired(ctx context.Context, cl *client.Client, changes []Change, all 
 		if all[i].Loss != "" && !c.Deletes && shortensRetention(c.Before, c.After) {
 			ms := c.After.number(keyRetention)
 			byRetention[ms] = append(byRetention[ms], &all[i])
+			all[i].expiry = expiry(c.Before, ms)
 		}
 	}
 
@@ -105,12 +108,12 @@ func countExpired(ctx context.Context, cl *client.Client, changes []Change, all 
 	}
 }
 
-// LossText is Loss with the number of records, if that is known.
+// LossText is Loss with the number of records and when they go, if that is known.
 func (i Impact) LossText() string {
 	if i.Expired == 0 {
 		return i.Loss
 	}
-	return fmt.Sprintf("%s, which is about %s now", i.Loss, humanize.Count(i.Expired, "record"))
+	return fmt.Sprintf("%s, which is about %s now; %s", i.Loss, humanize.Count(i.Expired, "record"), i.expiry)
 }
 
 // Warnings returns a sentence for the loss, followed by JobWarnings.

@@ -5,7 +5,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/queue"
 )
@@ -14,7 +16,12 @@ const (
 	keyPolicy    = "cleanup.policy"
 	keyRetention = "retention.ms"
 	keyBytes     = "retention.bytes"
+	// keyDurable is a key that only Klamm's topics have.
+	keyDurable = "flush.before.ack"
 )
+
+// retentionCheck is the default of log.retention.check.interval.ms.
+const retentionCheck = 5 * time.Minute
 
 // Lookup returns the value that applies to a topic. isKnown is false if the brokers do not show it.
 type Lookup func(key string) (value string, isKnown bool)
@@ -68,6 +75,17 @@ func shortensRetention(before, after Lookup) bool {
 		old = "-1"
 	}
 	return isKnown && after.hasPolicy("delete") && isTighter(next, old)
+}
+
+// expiry says when the records go that are already beyond a topic's new retention. They go with their segment, once its newest
+// record has expired too. Klamm closes that segment at the next check, while Apache Kafka keeps appending to it.
+func expiry(topic Lookup, retentionMs int64) string {
+	if _, isKlamm := topic(keyDurable); !isKlamm {
+		return "each goes once its whole segment has expired"
+	}
+
+	retention := time.Duration(retentionMs) * time.Millisecond
+	return "deletion begins at the next retention check, and takes up to " + humanize.Duration(retention+retentionCheck)
 }
 
 func (l Lookup) hasPolicy(policy string) bool {

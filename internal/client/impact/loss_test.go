@@ -51,3 +51,12 @@ func TestOnlyChangesThatCanDeleteRecordsAreALoss(t *testing.T) {
 		}
 	}
 }
+
+func TestThePreviewPromisesATimeOnlyOnKlamm(t *testing.T) {
+	if got := expiry(topicWith("flush.before.ack=true"), 3600000); !strings.HasSuffix(got, "takes up to 1 h 5 min") {
+		t.Errorf("on Klamm: %s", got)
+	}
+	if got := expiry(topicWith(""), 3600000); !strings.Contains(got, "its whole segment") {
+		t.Errorf("on Apache Kafka: %s", got)
+	}
+}
