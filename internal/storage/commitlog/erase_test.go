@@ -508,6 +508,38 @@ func TestAConsumerGetsARecordOrTheLastBatch(t *testing.T) {
 	check()
 }
 
+func TestAConsumerNeverGetsTwoEmptyBatchesInARow(t *testing.T) {
+	leader, follower := newMarkedLog(t, DirOptions{}, nil), newMarkedLog(t, DirOptions{}, func(o *Options) { o.SegmentBytes = 1 << 20 })
+	leader.padding = 250
+	leader.add(100)
+	erased := slices.Concat(offsetsExcept(150, 159), offsetsExcept(200, 220), offsetsExcept(291, 300))
+	leader.SetErased(setOf(erased...))
+	must(t, follower.AppendAsFollower(readAll(t, leader.Log)))
+
+	var s Slice
+	defer s.Release()
+	for _, m := range []*markedLog{leader, follower} {
+		for _, mode := range []ReadMode{ReadBytes, ReadSmallRanges} {
+			var got []int64
+			for offset := int64(0); offset < 300; offset = s.NextOffset() {
+				must(t, m.ReadRecords(&s, offset, 300, 1<<20, true, mode))
+				got = append(got, offsetsIn(t, bytesOf(t, &s))...)
+
+				empty := false
+				for b := record.Batch(bytesOf(t, &s)); len(b) > 0; b = b[b.Size():] {
+					if empty && b.Count() == 0 {
+						t.Fatalf("mode %d returns another empty batch at offset %d", mode, b.BaseOffset())
+					}
+					empty = b.Count() == 0
+				}
+			}
+			if !slices.Equal(got, offsetsExcept(0, 300, erased...)) {
+				t.Errorf("mode %d returns %v", mode, got)
+			}
+		}
+	}
+}
+
 func BenchmarkEraseOneRecordOfALargeLog(b *testing.B) {
 	dir := b.TempDir()
 	initDir(b, disk.OS(), dir)

@@ -61,8 +61,8 @@ type Slice struct {
 
 	lender Lender
 	waited time.Duration
-	// beginsEmpty says that the first batch of a file range has no records.
-	beginsEmpty bool
+	// emptyInRange says that a file range has a batch without records.
+	emptyInRange bool
 }
 
 // Waited returns how long the read has waited for the disk.
@@ -440,7 +440,6 @@ func (p *place) freshRange(s *Slice, n, least int64, minOne bool) error {
 	}
 
 	s.first, s.next = first.BaseOffset(), first.BaseOffset()
-	s.beginsEmpty = first.Count() == 0
 	if p.cut >= w.pos+least {
 		n, s.next = p.cut-w.pos, p.cutAt
 	}
@@ -472,7 +471,6 @@ func (p *place) checkedRange(s *Slice, n int64, minOne bool) error {
 	}
 
 	base, stop := first.BaseOffset(), pos+max(n, int64(first.Size()))
-	s.beginsEmpty = first.Count() == 0
 	for w.pos < stop {
 		b, err := w.header()
 		if err == nil && w.pos+int64(b.Size()) > stop {
@@ -487,6 +485,7 @@ func (p *place) checkedRange(s *Slice, n int64, minOne bool) error {
 		if err != nil { // the next read begins there, and reports it
 			break
 		}
+		s.emptyInRange = s.emptyInRange || b.Count() == 0
 		w.next(b)
 	}
 

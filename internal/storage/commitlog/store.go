@@ -86,17 +86,20 @@ func (ss *segmentStore) closeSealed(s *segment) bool {
 func (ss *segmentStore) publish(s *segment, pieces [][]byte, now, end int64) {
 	interval := ss.d.indexInterval(ss.opts.Load())
 	pos, room := s.size, cap(s.index)
+	s.fresh.note(s.size, now)
 	for _, p := range pieces {
 		for len(p) > 0 {
 			b := record.Batch(p)
 			n := b.Size()
 			s.note(pos, b.BaseOffset(), b.MaxTimestamp(), interval)
+			if b.Count() == 0 { // fresh bytes are sent unseen, and Log.ReadRecords has to know of empty batches
+				s.fresh = freshBytes{}
+			}
 			pos += int64(n)
 			p = p[n:]
 		}
 	}
 	ss.d.indexes.grow(cap(s.index)-room, indexfile.EntrySize)
-	s.fresh.note(s.size, now)
 	s.size, s.appended = pos, now
 	ss.end = end
 	ss.stale = true
