@@ -20,7 +20,8 @@
 //     (mirroring.go)
 //   - tiering: what brokers, the controller and clients share about tiered storage: keys, the names and formats of
 //     objects, and the status (format.go, names.go)
-//   - erasure: what brokers, the controller and clients share about erased records (set.go)
+//   - erasure: the erased records of a partition, and batches without them (set.go)
+//   - erasing: what brokers, the controller and clients share about requests to erase records (erasure.go)
 //   - cuts: where all partitions ended at one instant, as brokers tell a standby
 //   - lookup: the query with which a client finds records by their keys, and its answer (lookup.go)
 //   - points: what they share about restore points: keys, objects, the state in the metadata, and clients' queries

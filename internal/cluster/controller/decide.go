@@ -42,6 +42,8 @@ func Decide(q wire.Message, by Asker) (Decision, error) {
 		return alterClientQuotas(q), nil
 	case *wire.AlterConfigsRequest:
 		return alterConfigs(q, by.Broker), nil
+	case *wire.AlterErasureRequest:
+		return alterErasure(q, by), nil
 	case *wire.AlterPartitionReassignmentsRequest:
 		if query, ok := q.Tags.Field(tagged.Standby); ok {
 			return failoverStep(query), nil

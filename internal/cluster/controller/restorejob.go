@@ -81,6 +81,9 @@ func (b *backupChange) beginJob(asked *points.NewJob, broker int32, brokerEpoch 
 		b.recs = append(b.recs,
 			&wire.ProducerIdsRecord{BrokerId: broker, BrokerEpoch: brokerEpoch, NextProducerId: producerID})
 	}
+	if err := b.repeatErasures(asked, job); err != nil {
+		return err
+	}
 	b.restoreACLs(asked.ACLs)
 	if err := b.restoreGroupConfigs(asked.Topic, asked.GroupConfigs); err != nil {
 		return err

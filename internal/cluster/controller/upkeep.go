@@ -27,12 +27,16 @@ var growing = [...]struct{ topic, factor string }{
 
 // Upkeep returns what the controller changes by itself while nothing fails: leaderships return to the preferred replicas
 // (auto.leader.rebalance.enable), internal topics get up to three replicas, and expired tokens and old deleted topics are
-// removed. Partitions leave the disks that are set aside. It has to be called again after each change of the image, and
+// removed. Erasures end, and partitions leave the disks that are set aside. It has to be called again after each change of the image, and
 // at the time next, unless that is zero.
 func Upkeep(img *metadata.Image, env *Env) (recs []metadata.Record, next time.Time) {
 	recs, next = expiredTokens(img, env.Now)
 	forgotten, over := unrestorable(img, env)
 	if recs, next = append(recs, forgotten...), sooner(next, over); len(recs) > 0 {
+		return recs, env.Now
+	}
+	recs, kept := finishErasures(img, env)
+	if next = sooner(next, kept); len(recs) > 0 {
 		return recs, env.Now
 	}
 	recs, overdue := overdueHandovers(img, env)

@@ -1,6 +1,11 @@
 package erasure
 
-import "github.com/klamm/klamm/internal/protocol/record"
+import (
+	"fmt"
+	"math"
+
+	"github.com/klamm/klamm/internal/protocol/record"
+)
 
 // Affects reports whether the set names an offset of a batch, in that batch's leader epoch. The record may be gone already.
 // It needs only the header. No set affects a control batch.
@@ -18,6 +23,41 @@ func (s Set) Apply(b record.Batch, codecs *record.Codecs, limit int) (record.Bat
 		return Rebuild(new(record.Builder), codecs, b, nil, b.DeleteHorizon())
 	}
 	return Without(b, codecs, limit, func(offset int64) bool { return s.Has(offset, b.LeaderEpoch()) })
+}
+
+// anyOutput is the limit for the batches that a leader has accepted already, under whatever limit its topic had then.
+const anyOutput = math.MaxInt32
+
+// Filter is Apply for a run of stored batches, and reports whether it has removed a record. Otherwise it returns batches itself.
+func (s Set) Filter(codecs *record.Codecs, batches []byte) (left []byte, removed bool, err error) {
+	if s.Empty() {
+		return batches, false, nil
+	}
+
+	for rest := batches; len(rest) > 0; {
+		b, after, err := record.Next(rest)
+		if err != nil {
+			return nil, false, err
+		}
+		kept, err := s.Apply(b, codecs, anyOutput)
+		if err != nil {
+			return nil, false, fmt.Errorf("the batch at offsets %d to %d cannot be decoded (%w); erase all of its offsets",
+				b.BaseOffset(), b.LastOffset(), err)
+		}
+
+		if !removed && kept.Count() < b.Count() {
+			left = append(make([]byte, 0, len(batches)), batches[:len(batches)-len(rest)]...)
+			removed = true
+		}
+		if rest = after; removed {
+			left = append(left, kept...)
+		}
+	}
+
+	if !removed {
+		return batches, false, nil
+	}
+	return left, true, nil
 }
 
 // named returns how many offsets of a batch the set has.

@@ -1,5 +1,4 @@
-// Package erasure has what brokers, the controller and clients share about erased records. An erasure names records by
-// their positions, and never by their keys, so nothing here says whose records they were.
+// Package erasure has the erased records of a partition. It names them by their positions, and keys only by digests.
 package erasure
 
 import (

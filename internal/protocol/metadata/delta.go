@@ -31,6 +31,7 @@ type Delta struct {
 	Tokens      bool
 	Kept        bool // the deleted topics that can be restored
 	Backup      bool // the state of restore points
+	Erasures    bool
 
 	// DeletedUsers have lost their last password, even if later records of the delta have given them a new one. Only records
 	// tell that from a change of password, so it is empty if Compared is set.
@@ -50,7 +51,7 @@ type TopicChange struct {
 // Empty reports whether the delta has no changes.
 func (d *Delta) Empty() bool {
 	return len(d.Created)+len(d.Deleted)+len(d.Changed)+len(d.Configs)+len(d.Brokers)+len(d.ACLs)+len(d.Tiers) == 0 &&
-		!(d.Features || d.Controllers || d.ProducerIDs || d.Quotas || d.SCRAM || d.Tokens || d.Kept || d.Backup)
+		!(d.Features || d.Controllers || d.ProducerIDs || d.Quotas || d.SCRAM || d.Tokens || d.Kept || d.Backup || d.Erasures)
 }
 
 // Whole returns the delta from an empty image to this one.
@@ -112,6 +113,7 @@ func Diff(before, after *Image) *Delta {
 	d.Tokens = !same(&before.tokens, &after.tokens)
 	d.Kept = !same(&before.deleted, &after.deleted)
 	d.Backup = !reflect.DeepEqual(before.Backup(), after.Backup())
+	d.Erasures = !sameErasures(before, after)
 	d.sort()
 	return d
 }
@@ -177,6 +179,7 @@ func (i *Image) Snapshot(emit func(Record)) {
 	if i.backup != nil {
 		emitAll(i.backupRecords(&noBackup, i.backup), emit)
 	}
+	i.snapshotErasures(emit)
 	for q := range allItems(&i.quotas) {
 		for _, name := range slices.Sorted(maps.Keys(q.values)) {
 			emit(&wire.ClientQuotaRecord{Entity: slices.Clone(q.entity), KeyField: name, Value: q.values[name]})

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/protocol/erasing"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -21,6 +22,8 @@ type Image struct {
 	partitions int
 	// topicsOffset is that of the last change that created or deleted a topic.
 	topicsOffset int64
+	// latestErasure and forgottenErasure are the greatest ids that were added and removed.
+	latestErasure, forgottenErasure erasing.ID
 
 	topics         index[string, byName]
 	ids            index[wire.UUID, byID]
@@ -34,6 +37,7 @@ type Image struct {
 	quotas         index[string, quotaItem]
 	scrams         index[scramKey, scramItem]
 	tokens         index[string, tokenItem]
+	erasures       index[erasing.ID, erasureItem]
 	backup         *points.State // nil until a record sets it
 	producerIDs    *wire.ProducerIdsRecord
 	zkMigration    *wire.ZkMigrationStateRecord

@@ -1,6 +1,9 @@
 package points
 
-import "github.com/klamm/klamm/internal/protocol/tiering"
+import (
+	"github.com/klamm/klamm/internal/protocol/erasure"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+)
 
 // Change is what a broker asks of the controller, as JSON in AlterBackup. It has exactly one of its parts.
 type Change struct {
@@ -37,6 +40,8 @@ type NewJob struct {
 	Replace []UUID `json:"replace,omitempty"`
 	// Topics have their new names, configurations and replication factors.
 	Topics []Topic `json:"topics"`
+	// Erased has the records that were erased since the point, by the ids that their topics have in it.
+	Erased map[UUID][]erasure.Part `json:"erased,omitempty"`
 	// TakenAt is the point's instant in ms since 1970. Its records have not aged since.
 	TakenAt int64 `json:"taken_at,omitempty"`
 	// NextProducerID and LeaderEpoch are the point's.

@@ -21,6 +21,8 @@ type Point struct {
 	// NextProducerID is above all producer ids that had been given out, and LeaderEpoch the greatest leader epoch.
 	NextProducerID int64 `json:"next_producer_id"`
 	LeaderEpoch    int32 `json:"leader_epoch"`
+	// Rewritten is the erasure up to which the ranges lack the records that were named by their offsets, or 0.
+	Rewritten int64 `json:"rewritten,omitempty"`
 	// Metadata has a [Metadata], and each of Blocks a [Block].
 	Metadata Piece   `json:"metadata"`
 	Blocks   []Piece `json:"blocks"`

@@ -64,6 +64,8 @@ type Summary struct {
 	// Bytes is the size of its records, including the tiered ones, and Uploaded what was written for it.
 	Bytes    int64 `json:"bytes"`
 	Uploaded int64 `json:"uploaded"`
+	// Erased is the erasure of its cluster up to which it has no erased records, or 0.
+	Erased int64 `json:"erased,omitempty"`
 	// Lacking counts the partitions that are not as of its instant, and Gaps has the first few.
 	Lacking int   `json:"lacking,omitempty"`
 	Gaps    []Gap `json:"gaps,omitempty"`

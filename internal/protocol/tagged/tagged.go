@@ -24,6 +24,7 @@ const (
 	Backup       = 0x6b7a // the whole state of restore points
 	BackupPart   = 0x6b7b // a part of a change to that state
 	Truncations  = 0x6b7c // where failovers have truncated the partition
+	Erasure      = 0x6b94 // a change of the erasures
 	Wanted       = 0x6b80 // how many replicas the partition gets once there are brokers for them; clients send it too
 )
 
@@ -79,6 +80,7 @@ const (
 	OwnLocks      = 0x6b6c // the member renews its own locks; a queue that keeps them for its next leader answers its max run
 	JobReason     = 0x6b72 // why the jobs of an acknowledgement have failed; it has no answer
 	OnlyOpen      = 0x6b6f // only the producers with an open transaction, instead of all; it has no answer
+	Erasures      = 0x6b95 // a query about erasures, instead of deleting records
 	Incarnation   = 0x6b7a // the cluster's latest restore, failover and truncation; no request has to ask for it
 	Lookup        = 0x6b90 // a search for the records of some keys, instead of offsets
 )
@@ -129,6 +131,7 @@ var fields = []Field{
 	{"NoOpRecord", Tier, "TierEntry", MaxPortableBytes},
 	{"NoOpRecord", RemovedTier, "topic id, int32 partition", 20},
 	{"NoOpRecord", Backup, "JSON of points.State", MaxPortableBytes},
+	{"NoOpRecord", Erasure, "JSON of erasing.Change", 2 * MaxQueryBytes},
 	{"NoOpRecord", BackupPart, "JSON of points.Part", MaxPortableBytes},
 
 	{"BrokerRegistrationRequest", Serving, "empty", 0},
@@ -170,6 +173,8 @@ var fields = []Field{
 	{"AlterPartitionReassignmentsRequest", Wanted, "uint8", 1},
 	{"DeleteTopicsRequest", Restorable, `empty, or "now"`, 3},
 	{"DeleteTopicsResponse", Restorable, "int64 ms since 1970, or 0", 8},
+	{"DeleteRecordsRequest", Erasures, "JSON of erasing.Query", MaxQueryBytes},
+	{"DeleteRecordsResponse", Erasures, "JSON of erasing.Answer", Unlimited},
 	{"DescribeProducersRequest", OnlyOpen, "empty", 0},
 	{"ListOffsetsRequest", Lookup, "JSON of lookup.Query", MaxQueryBytes},
 	{"ListOffsetsResponse", Lookup, "JSON of lookup.Answer", Unlimited},

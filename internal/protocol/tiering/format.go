@@ -35,6 +35,9 @@ type Manifest struct {
 	// MaxProducerID is the greatest producer id that any uploaded record has had, or -1.
 	MaxProducerID int64 `json:"max_producer_id"`
 
+	// Erased is the erasure of this cluster up to which no object has erased records, or 0.
+	Erased int64 `json:"erased,omitempty"`
+
 	// Pages hold the older extents, and Extents are the newer ones. Together they have no gap and no overlap.
 	Pages   []Extent `json:"pages,omitempty"`
 	Extents []Extent `json:"extents,omitempty"`

@@ -74,6 +74,8 @@ var privateVectors = []privateVector{
 			"02 0000000000000008 0000000000000009 000000000000000a 00 02 0b 00"},
 	{0, 1008, &BackupStepRequest{Step: []byte("{}")}, "03 7b7d 00"},
 	{1, 1008, &BackupStepResponse{ErrorCode: 31, Result: []byte("{}")}, "001f 00 03 7b7d 00"},
+	{0, 1010, &AlterErasureRequest{BrokerId: 2, BrokerEpoch: 7, Command: []byte("{}")}, "00000002 0000000000000007 03 7b7d 00"},
+	{1, 1010, &AlterErasureResponse{Erasure: 9}, "0000000000000009 00"},
 }
 
 // Nodes of different versions must understand each other, so the bytes of a version never change.

@@ -99,16 +99,17 @@ var apis = [...]API{
 
 // privateAPIs are Klamm's own. They are indexed by key minus FirstPrivate.
 var privateAPIs = [...]API{
-	0: {1000, "Meet", 0, 0, 0, ListenerController | ListenerBroker},
-	1: {1001, "Raft", 0, 0, 0, ListenerController | ListenerBroker},
-	2: {1002, "FindTransactions", 0, 0, 0, ListenerBroker},
-	3: {1003, "ReportLoad", 0, 0, 0, ListenerController | ListenerBroker},
-	4: {1004, "DescribeBalancer", 0, 0, 0, ListenerController | ListenerBroker},
-	5: {1005, "ReportTeams", 0, 0, 0, ListenerController | ListenerBroker},
-	6: {1006, "AlterTier", 0, 0, 0, ListenerController | ListenerBroker},
-	7: {1007, "AlterBackup", 0, 0, 0, ListenerController | ListenerBroker},
-	8: {1008, "BackupStep", 0, 0, 0, ListenerBroker},
-	9: {1009, "ReadReplica", 0, 0, 0, ListenerBroker},
+	0:  {1000, "Meet", 0, 0, 0, ListenerController | ListenerBroker},
+	1:  {1001, "Raft", 0, 0, 0, ListenerController | ListenerBroker},
+	2:  {1002, "FindTransactions", 0, 0, 0, ListenerBroker},
+	3:  {1003, "ReportLoad", 0, 0, 0, ListenerController | ListenerBroker},
+	4:  {1004, "DescribeBalancer", 0, 0, 0, ListenerController | ListenerBroker},
+	5:  {1005, "ReportTeams", 0, 0, 0, ListenerController | ListenerBroker},
+	6:  {1006, "AlterTier", 0, 0, 0, ListenerController | ListenerBroker},
+	7:  {1007, "AlterBackup", 0, 0, 0, ListenerController | ListenerBroker},
+	8:  {1008, "BackupStep", 0, 0, 0, ListenerBroker},
+	9:  {1009, "ReadReplica", 0, 0, 0, ListenerBroker},
+	10: {1010, "AlterErasure", 0, 0, 0, ListenerController | ListenerBroker},
 }
 
 // NewRequest returns the request of an API with its defaults, or nil if there is none.
@@ -316,6 +317,8 @@ func NewRequest(key int16) Message {
 		return NewBackupStepRequest()
 	case 1009:
 		return NewReadReplicaRequest()
+	case 1010:
+		return NewAlterErasureRequest()
 	}
 	return nil
 }
@@ -525,6 +528,8 @@ func NewResponse(key int16) Message {
 		return NewBackupStepResponse()
 	case 1009:
 		return NewReadReplicaResponse()
+	case 1010:
+		return NewAlterErasureResponse()
 	}
 	return nil
 }
