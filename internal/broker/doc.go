@@ -22,6 +22,7 @@
 //     (surveyor.go, judge.go)
 //   - backup: snapshots of the metadata and of offsets in the store of tiered storage; checks the store, and tells
 //     clients what a lost cluster has there (engine.go, catalog.go)
+//   - eraser: carries out the erasures in the metadata, and keeps their lists in the store (DESIGN.md)
 //   - tier: tiered storage: leaders upload and commit manifests, replicas delete what is uploaded, and consumers read
 //     through a cache; marks and claims say who owns the objects (DESIGN.md, leader.go)
 //   - barrier: finds an instant at which the high watermarks of all brokers stood still (barrier.go)

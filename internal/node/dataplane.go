@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/coordinator"
 	"github.com/klamm/klamm/internal/broker/cut"
 	"github.com/klamm/klamm/internal/broker/delivery"
+	"github.com/klamm/klamm/internal/broker/eraser"
 	"github.com/klamm/klamm/internal/broker/group"
 	"github.com/klamm/klamm/internal/broker/lag"
 	"github.com/klamm/klamm/internal/broker/replica"
@@ -52,6 +53,7 @@ type dataPlane struct {
 	backup       *backup.Engine       // nil without a store
 	points       *restorepoint.Engine // likewise
 	cuts         *cut.Engine
+	eraser       *eraser.Engine
 }
 
 // newDataPlane creates the engines. epoch returns the epoch of the broker's registration.
@@ -105,6 +107,10 @@ func newDataPlane(e environment, dirs []*commitlog.Dir, peers *peer.Client, epoc
 	p.backup = newBackup(e, p)
 	p.points = newRestorePoints(e, p, epoch)
 	p.cuts = newCuts(e, p, epoch)
+	p.eraser = eraser.New(eraser.Config{
+		Controller: eraser.Controller{NodeID: cfg.NodeID, Epoch: epoch, Ask: e.cluster.Ask},
+		Replicas:   p.replicas, Store: e.store, OutOfPoints: p.points.OutOfPoints, Logger: e.loggers.Logger("replica"),
+	})
 	p.teams = newTeams(cfg.NodeID, p.replicas, e.log)
 	e.reg.MustRegister(newTeamMetrics(p.teams))
 	return p, nil

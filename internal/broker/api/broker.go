@@ -20,6 +20,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/balancing"
+	"github.com/klamm/klamm/internal/protocol/erasing"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/saturation"
@@ -49,6 +50,8 @@ type Deps struct {
 	StoreIgnored string
 	// Points is nil if Store is.
 	Points RestorePoints
+	// ErasureProblem returns why this broker has not done its part of an erasure. It may be nil.
+	ErasureProblem func(erasing.ID) error
 	// Cuts may be nil.
 	Cuts Cuts
 	// Balancer returns the balancer's status. It may be nil.
@@ -194,6 +197,7 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 		listeners: d.TeamListeners}
 	store := &storeAPI{permissions: p, failures: f, store: d.Store, ignored: d.StoreIgnored, points: d.Points, nodeID: d.NodeID}
 	all.partitions.lag = &lagAPI{permissions: p, surveyor: d.Lag}
+	all.partitions.erasures = &erasureAPI{permissions: p, failures: f, controller: cc, problem: d.ErasureProblem}
 	all.groups.lag = all.partitions.lag
 	all.auditor, all.produce.auditor = auditor, auditor
 	all.topics.store, all.operations.store = store, store

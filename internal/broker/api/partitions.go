@@ -34,6 +34,7 @@ type partitionAPIs struct {
 	failures
 	replicas *replica.Set
 	lag      *lagAPI
+	erasures *erasureAPI
 }
 
 // flushTimeout is how long a reader waits for the disk to have what producers with
@@ -346,6 +347,10 @@ func (api *partitionAPIs) endOfEpoch(c *rpc.Call, topic string, asked *wire.Offs
 // deleteRecords deletes the records before an offset (KIP-107). The response comes when the in-sync replicas have deleted them too, so that
 // they do not come back with the next leader.
 func (api *partitionAPIs) deleteRecords(ctx context.Context, c *rpc.Call, q *wire.DeleteRecordsRequest, _ *rpc.Reply) wire.Message {
+	if query, ok := q.Tags.Field(tagged.Erasures); ok {
+		return api.erasures.answer(ctx, c, query, q.TimeoutMs)
+	}
+
 	a := &wire.DeleteRecordsResponse{}
 	w, cancel := newWaits(ctx)
 	defer cancel()

@@ -136,7 +136,7 @@ func (d *domains) rows(errors *errorCounts) []row {
 		{rpc.API{Key: keyAPIVersions, Name: "ApiVersions", Max: highestAPIVersions, Handle: d.versions.apiVersions}, nil},
 		api(keyCreateTopics, 7, await(d.topics.createTopics), cluster(auth.Create), topic(auth.Create), topic(auth.DescribeConfigs)),
 		api(keyDeleteTopics, 6, await(d.topics.deleteTopics), topic(auth.Delete), topic(auth.Describe), cluster(auth.Delete)),
-		api(keyDeleteRecords, 2, await(d.partitions.deleteRecords), topic(auth.Delete)),
+		api(keyDeleteRecords, 2, await(d.partitions.deleteRecords), topic(auth.Delete), topic(auth.Read)),
 		api(keyInitProducerID, 5, await(d.producers.initProducerID), cluster(auth.IdempotentWrite), topic(auth.Write), transaction(auth.Write)),
 		api(keyOffsetForLeaderEpoch, 4, answer(d.partitions.offsetForLeaderEpoch), topic(auth.Describe), cluster(auth.ClusterAction)),
 		api(keyAddPartitionsToTxn, 5, await(d.transactions.addPartitionsToTxn), transaction(auth.Write), topic(auth.Write), cluster(auth.ClusterAction)),

@@ -135,6 +135,8 @@ func (r *report) readResponse() {
 	v := reflect.ValueOf(r.response).Elem()
 	if field := v.FieldByName("ErrorCode"); field.IsValid() {
 		r.overall = code.Error(field.Int())
+	} else {
+		r.overall = erasureFailure(r.response)
 	}
 
 	r.results = map[string]tally{}

@@ -38,6 +38,9 @@ func (c Cluster) ofTopics(request wire.Message, emit func(Change)) (covered bool
 		}
 
 	case *wire.DeleteRecordsRequest:
+		if c.ofErasure(q.Tags, emit) {
+			return true
+		}
 		for _, t := range q.Topics {
 			add(t.Name, "delete records before "+list(t.Partitions, cut))
 		}

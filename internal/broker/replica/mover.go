@@ -315,6 +315,7 @@ func (m *mover) move(ctx context.Context, p *Partition, order *moveOrder) error 
 	to := &place{log: l, dir: order.dir}
 	p.log.destination.Store(to)
 	defer p.log.destination.Store(nil)
+	p.hidden.shareWithCopy()
 
 	attempt := &move{mu: &p.mu, life: &p.life, log: &p.log, order: order, from: from, to: to}
 	err = attempt.copy(ctx)

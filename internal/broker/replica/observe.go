@@ -37,6 +37,9 @@ func (s *Set) Observe(delta *metadata.Delta, image *metadata.Image) {
 	for _, t := range delta.Deleted {
 		s.deleteTopic(t)
 	}
+	if first || delta.Erasures { // before any replica is opened or gets a role
+		s.hideErased(image)
+	}
 	s.observeTruncations(delta)
 	// min.insync.replicas comes before a smaller ISR, or the high watermark could pass what eligible replicas have.
 	if len(delta.Configs) > 0 {
@@ -283,7 +286,7 @@ func (s *Set) open(m *metadata.Topic, index int32, home *commitlog.Dir, opts com
 		contact:   &s.contact,
 		proposer:  s.proposer,
 	}
-	p.tier.log = &p.log
+	p.tier.log, p.hidden.log = &p.log, &p.log
 	p.tier.store = store{set: s, partition: p}
 	p.setLeader(-1, -1)
 	if image := s.latestImage(); image != nil { // the log's options depend on the entry
@@ -306,6 +309,7 @@ func (s *Set) open(m *metadata.Topic, index int32, home *commitlog.Dir, opts com
 	defer p.mu.Unlock()
 	b := l.Bounds()
 	p.log.at.Store(&place{l, home})
+	p.hidden.list(s.erasures.of(m, index), index)
 	p.state = isr.New(s.cfg.NodeID, min(b.HighWatermark, b.End), s.cfg.MaxLag)
 	p.state.Raise(b.Start) // the journal that remembers the high watermark may be lost
 	p.state.SetMinISR(int(opts.MinInsyncReplicas))

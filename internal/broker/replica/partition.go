@@ -31,6 +31,7 @@ type Partition struct {
 
 	log       replicaLog
 	tier      tierState
+	hidden    hiddenRecords
 	validator validator
 
 	// flushEvery is flush.messages, math.MaxInt64 for never. The log does not get

@@ -70,7 +70,7 @@ type Set struct {
 
 	slowDisks atomic.Pointer[slowdisk.List] // see NoteSlowDisks
 
-	// observing is held by Observe, and while logs are opened again. It guards the next three fields.
+	// observing is held by Observe, and while logs are opened again. It guards the next four fields.
 	observing sync.Mutex
 	// found says which directories held each log at the start. There are several if a move between them
 	// was interrupted. It is nil if there is only one directory.
@@ -78,7 +78,8 @@ type Set struct {
 	// compared is the present delta's.
 	compared bool
 	// heirs are the restored topics by their former ids, if the present delta needs them.
-	heirs map[wire.UUID]*metadata.Topic
+	heirs    map[wire.UUID]*metadata.Topic
+	erasures erasureList
 
 	mu     sync.RWMutex // guards the fields below, never held while the disk is used
 	byName map[string]*topic

@@ -26,6 +26,8 @@ type cut struct {
 	held, ends *census
 	takenAt    time.Time
 	holdMicros int64
+	// erasures are those from before the hold, so the manifests of the cut have all that their leaders have reported.
+	erasures pointErasures
 }
 
 // cutter takes the cuts of points.
@@ -74,6 +76,8 @@ func (b *cutter) try(
 		return nil, true, err
 	}
 	c = &cut{point: point, try: try, takenAt: e.cfg.Clock.Now().UTC().Truncate(time.Millisecond).Add(time.Millisecond)}
+
+	c.erasures = erasuresOf(image)
 
 	// This image has every election before the instant. A leader whose epoch is still the same was the only one then.
 	if _, err := e.alter(ctx, points.Change{Confirm: point}); err != nil {

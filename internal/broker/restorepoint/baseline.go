@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/klamm/klamm/internal/protocol/erasing"
 	"github.com/klamm/klamm/internal/protocol/points"
 )
 
@@ -60,6 +61,27 @@ func (s *baseline) follow(ctx context.Context, from repository, heads []points.H
 // discard has the next point upload everything.
 func (s *baseline) discard() { *s = baseline{newest: s.newest} }
 
+// rewritten returns the erasure up to which the base's ranges have no erased records.
+func (s *baseline) rewritten() erasing.ID {
+	if s.base == nil {
+		return 0
+	}
+	return erasing.ID(s.base.point.Rewritten)
+}
+
+// hasErased reports whether a new point would have fewer erased records than the base.
+func (s *baseline) hasErased(m *points.Metadata, erasures pointErasures, o options, at time.Time) bool {
+	if s.rewritten() < erasures.image.LatestErasure() || erasing.ID(s.base.point.Erased) < erasures.outOf(m, s.parts) {
+		return true
+	}
+
+	return len(erasures.byPartition) > 0 && slices.ContainsFunc(m.Topics, func(t points.Topic) bool {
+		return slices.ContainsFunc(partitionsOf(&t), func(id points.PartitionID) bool {
+			return s.parts[id] != nil && erasures.wantsRenewal(&t, s.parts[id], o, at)
+		})
+	})
+}
+
 // addIncluded adds the topics that the base includes. While a coordinator does not answer, any of them may be an input.
 func (s *baseline) addIncluded(all inputs) {
 	if s.base == nil {
@@ -77,6 +99,10 @@ func (s *baseline) lacks(m *points.Metadata, now *census, o options, at time.Tim
 		return true
 	}
 	if _, same := s.pieces[sha256.Sum256(points.Encode(m))]; !same {
+		return true
+	}
+
+	if s.hasErased(m, erasuresOf(now.image), o, at) {
 		return true
 	}
 

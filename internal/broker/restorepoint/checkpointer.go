@@ -298,6 +298,11 @@ func (k *checkpointer) begin(ctx context.Context) error {
 
 // store uploads a cut. Unless lenient is set, it writes no incomplete point.
 func (k *checkpointer) store(ctx context.Context, c *cut, o options, lenient bool) error {
+	// The metadata no longer says which records of the base are erased.
+	if k.baseline.base != nil && k.baseline.rewritten() < c.erasures.image.ForgottenErasure() {
+		k.baseline.discard()
+	}
+
 	d := newDraft(k.engine, c)
 	if err := d.copyManifests(ctx, k.baseline.parts); err != nil {
 		return err

@@ -50,7 +50,7 @@ func (d *draft) plan(stored map[points.PartitionID]*points.Partition, o options)
 		for _, id := range partitionsOf(topic) {
 			if topic.LeftOut {
 				d.leaveOut(id, stored[id])
-			} else if t := d.include(id, stored[id], o); t != nil {
+			} else if t := d.include(topic, id, stored[id], o); t != nil {
 				leader := placementOf(d.held.image, id).Leader
 				tasks[leader] = append(tasks[leader], *t)
 			}
@@ -74,7 +74,7 @@ func (d *draft) leaveOut(id points.PartitionID, old *points.Partition) {
 }
 
 // include takes what is still of use in the store, and returns the task for the rest, or nil. old may be nil.
-func (d *draft) include(id points.PartitionID, old *points.Partition, o options) *task {
+func (d *draft) include(topic *points.Topic, id points.PartitionID, old *points.Partition, o options) *task {
 	if old == nil {
 		old = emptyAt(id, 0)
 	}
@@ -86,7 +86,8 @@ func (d *draft) include(id points.PartitionID, old *points.Partition, o options)
 		return nil
 	}
 
-	usable := old.From <= p.From && old.End > p.From && !isStale(old, p, o, d.takenAt)
+	stale := isStale(old, p, o, d.takenAt) || d.erasures.wantsRenewal(topic, old, o, d.takenAt)
+	usable := old.From <= p.From && old.End > p.From && !stale
 	if p.From == p.End || usable && old.End == p.End && old.Epoch == p.Epoch {
 		d.parts[id] = d.continued(old, p.Span, nil)
 		return nil

@@ -40,6 +40,7 @@ type filler struct {
 type target struct {
 	replica *replica.Partition
 	part    *points.Partition
+	erased  *erasedKeys // may be nil
 
 	// fill is nil until the log was emptied.
 	fill *replica.Fill
@@ -68,9 +69,9 @@ func newFiller(s repository) *filler {
 	}
 }
 
-func (f *filler) targetOf(p *replica.Partition, part *points.Partition) *target {
+func (f *filler) targetOf(p *replica.Partition, part *points.Partition, erased func() *erasedKeys) *target {
 	if f.targets[p] == nil {
-		f.targets[p] = &target{replica: p, part: part, next: part.From}
+		f.targets[p] = &target{replica: p, part: part, erased: erased(), next: part.From}
 		f.total.Add(part.Local().Size)
 	}
 	return f.targets[p]
@@ -193,6 +194,11 @@ func (f *filler) write(d *download) {
 // append writes the batches that the log lacks. The first range may begin before the partition, and one that has failed
 // may have been written in part.
 func (t *target) append(batches []byte) error {
+	batches, err := t.erased.filter(batches)
+	if err != nil {
+		return err
+	}
+
 	from := t.part.From
 	if t.fill != nil {
 		from = max(from, t.replica.Log().Bounds().End)
@@ -240,6 +246,9 @@ func (t *target) finish(outcomes *outcomes) error {
 		if err := outcomes.end(t.replica.Log(), t.fill); err != nil {
 			return err
 		}
+	}
+	if err := t.erased.appendDeletes(t.replica, t.fill); err != nil {
+		return err
 	}
 	if err := t.fill.End(t.part.From); err != nil {
 		return err

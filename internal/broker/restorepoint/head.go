@@ -33,6 +33,10 @@ func (d *draft) writeIndex(ctx context.Context, s *baseline) (*contents, error) 
 	}
 
 	documents := newPacker(d.repository, d.point, points.IndexExtension, d.sizes.full)
+	rewritten, err := d.removeErased(ctx, c, s.rewritten(), documents)
+	if err != nil {
+		return nil, err
+	}
 	if err := d.spill(ctx, c, documents); err != nil {
 		return nil, err
 	}
@@ -60,7 +64,13 @@ func (d *draft) writeIndex(ctx context.Context, s *baseline) (*contents, error) 
 
 	c.point = d.summarize(c)
 	c.point.Metadata, c.point.Blocks = pieces[0], pieces[1:]
-	c.point.Uploaded = d.uploaded + moved + documents.written
+	c.point.Uploaded = d.uploaded + moved + rewritten + documents.written
+
+	// An incomplete point has older manifests, so it claims nothing.
+	c.point.Rewritten = int64(d.erasures.image.LatestErasure())
+	if c.point.Complete() {
+		c.point.Erased = int64(d.erasures.outOf(c.metadata, c.parts))
+	}
 	return c, nil
 }
 

@@ -37,6 +37,8 @@ type loader struct {
 
 	// groups is nil until the job's groups are read. Only the loader's goroutine uses it.
 	groups *groupRestore
+	// successors has the ids of the job's topics that the store knows of.
+	successors sync.Map
 }
 
 func newLoader(e *Engine) *loader { return &loader{engine: e, wake: make(chan struct{}, 1)} }
@@ -91,6 +93,7 @@ func (l *loader) end(ctx context.Context, job *points.Job) {
 	l.problems = nil
 	l.mu.Unlock()
 	l.groups = nil
+	l.successors.Clear()
 
 	if ctx.Err() == nil {
 		l.engine.log.Info("a restore from a point is over", "event", "backup_restore_ended", "point", job.Point.String())
@@ -136,6 +139,7 @@ func (l *loader) fill(ctx context.Context, job *points.Job) (problems []error) {
 
 	var targets []*target
 	e, image := l.engine, l.engine.image()
+	erasures := erasuresOf(image).byPartition
 	for id, source := range job.Topics {
 		topic := image.TopicByID(wire.UUID(id))
 		for i := 0; topic != nil && i < len(topic.Partitions); i++ {
@@ -150,11 +154,16 @@ func (l *loader) fill(ctx context.Context, job *points.Job) (problems []error) {
 			case err != nil:
 				problems = append(problems, replica.ErrNotFilling)
 			case part != nil: // or it was added since
-				targets = append(targets, l.filler.targetOf(p, part))
+				targets = append(targets, l.filler.targetOf(p, part, func() *erasedKeys {
+					return erasedKeysOf(erasures[idOf(p)], p.Index(), e.cfg.Codecs, c.point.TakenAt)
+				}))
 			}
 		}
 	}
 	problems = append(problems, l.filler.fill(ctx, targets)...)
+	if err := l.noteSuccessors(ctx, job, c); err != nil {
+		problems = append(problems, err)
+	}
 
 	if job.Groups && len(targets) > 0 {
 		if err := l.restoreGroups(ctx, job, c); err != nil {

@@ -140,6 +140,9 @@ func (p *planner) planPoint(ctx context.Context, c *contents) error {
 	if !p.Begin || p.plan.Begun {
 		return nil
 	}
+	if err := p.addErased(ctx, c, job); err != nil {
+		return err
+	}
 	return p.begin(ctx, job)
 }
 

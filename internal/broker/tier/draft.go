@@ -217,6 +217,7 @@ func (d *draft) commit(ctx context.Context, action controller.TierAction) error 
 
 	l.describeTopic(&d.Manifest)
 	d.WrittenAt = d.leader.engine.cfg.Clock.Now().UnixMilli()
+	d.Erased = int64(l.engine.view.Load().outOfTiers)
 
 	// Only while the epoch lasts is it certain that nothing was truncated under the upload.
 	if !l.leads() {

@@ -12,11 +12,13 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/klamm/klamm/internal/broker/eraser"
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/foundation/wall"
+	"github.com/klamm/klamm/internal/protocol/erasing"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/record"
@@ -69,6 +71,8 @@ type Engine struct {
 	watches watches
 	purges  purges
 	scrubs  scrubs
+	// erasures reports to the controller.
+	erasures eraser.Controller
 
 	// steps limits how many leaders use the store at a time for anything except records. Those that must not wait
 	// for it take their turns in settling.
@@ -88,6 +92,10 @@ type view struct {
 	image   *metadata.Image
 	options options
 	topics  map[string]topicOptions // the tiered ones, and those whose tiering is being turned off
+	// erasures are those that wait for the partitions' objects.
+	erasures map[metadata.PartitionID][]*erasing.Erasure
+	// outOfTiers is the erasure up to which none does.
+	outOfTiers erasing.ID
 }
 
 // tiers reports whether the engine looks after a replica.
@@ -118,6 +126,7 @@ func New(cfg Config) *Engine {
 		wake:       make(chan struct{}, 1),
 		partitions: map[*replica.Partition]*partition{},
 	}
+	e.erasures = eraser.Controller{NodeID: cfg.NodeID, Epoch: cfg.Epoch, Ask: cfg.Ask}
 	e.reader = newReader(e)
 	e.cleaner = newCleaner(e)
 	e.marker = newMarker(e)
@@ -141,9 +150,14 @@ func (e *Engine) Observe(delta *metadata.Delta, image *metadata.Image) {
 	} else {
 		next.options, next.topics = last.options, last.topics
 	}
+	if last == nil || delta.Erasures || len(delta.Created)+len(delta.Configs) > 0 {
+		next.erasures, next.outOfTiers = erasuresOf(image), image.ErasureIndex().OutOfTiers()
+	} else {
+		next.erasures, next.outOfTiers = last.erasures, last.outOfTiers
+	}
 	e.view.Store(&next)
 
-	if len(delta.Created)+len(delta.Changed)+len(delta.Configs) > 0 && len(next.topics) > 0 {
+	if (delta.Erasures || len(delta.Created)+len(delta.Changed)+len(delta.Configs) > 0) && len(next.topics) > 0 {
 		cadence.Wake(e.wake)
 	}
 	e.cleaner.observe(delta, image)

@@ -40,6 +40,7 @@ type leader struct {
 	disableAt  time.Time
 	garbage    garbage
 	lastUpload lastUpload
+	rewriting  *rewriting // nil unless erasures wait for the partition
 
 	mergeFrom int64 // the end of the last extent that was found to be sealed or lost
 }
@@ -130,8 +131,10 @@ func (l *leader) next(now time.Time) func(ctx context.Context) error {
 		return limited(l.takeOver)
 	case deletes && l.garbage.due(now) && l.failures == 0:
 		return limited(l.collect) // before uploads, or a busy partition would never get to it
-	case l.uploadDue(now, tier):
+	case l.uploadDue(now, tier) && !(deletes && l.erasesFirst(now)):
 		return l.upload
+	case deletes && l.nextErasureStep(now) != nil:
+		return l.erase
 	case l.outdated(tier):
 		return limited(l.rewrite)
 	case deletes && l.garbage.due(now):

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/klamm/klamm/internal/protocol/erasure"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
@@ -74,7 +75,7 @@ func (d *draft) replaceable() []tiering.Extent {
 func (l *leader) merge(ctx context.Context, parts []tiering.Extent, buffer []byte) (*builder, error) {
 	b := newBuilder(buffer, l.engine.options().chunkBytes(), parts[0].Base)
 	for _, e := range parts {
-		err := l.loadExtent(ctx, b, e)
+		_, _, err := l.loadExtent(ctx, b, e, l.replica.Erased())
 		if IsLost(err) {
 			l.log.Error("an uploaded object is missing or damaged", "event", "tier_object_lost", "error", err)
 		} else if err != nil {
@@ -89,11 +90,12 @@ func (l *leader) merge(ctx context.Context, parts []tiering.Extent, buffer []byt
 	return b, nil
 }
 
-// loadExtent adds an extent from the store to a builder.
-func (l *leader) loadExtent(ctx context.Context, b *builder, e tiering.Extent) error {
-	meta, err := l.engine.store.meta(ctx, e)
-	if err != nil {
-		return err
+// loadExtent adds an extent from the store to a builder, without the erased records. It returns the extent's index, and
+// reports whether there were any.
+func (l *leader) loadExtent(ctx context.Context, b *builder, e tiering.Extent, erased erasure.Set) (
+	meta *tiering.Meta, removed bool, err error) {
+	if meta, err = l.engine.store.meta(ctx, e); err != nil {
+		return nil, false, err
 	}
 
 	if b.extent.FirstUpload == 0 {
@@ -106,11 +108,17 @@ func (l *leader) loadExtent(ctx context.Context, b *builder, e tiering.Extent) e
 	for _, c := range meta.Chunks {
 		data := make([]byte, c.Bytes)
 		if err := l.engine.store.getChunk(ctx, e, c, data); err != nil {
-			return err
+			return nil, false, err
 		}
-		if err := b.add(data); err != nil {
-			return err
+
+		data, changed, err := erased.Filter(l.engine.cfg.Codecs, data)
+		if err == nil {
+			err = b.add(data)
 		}
+		if err != nil {
+			return nil, false, err
+		}
+		removed = removed || changed
 	}
-	return nil
+	return meta, removed, nil
 }

@@ -64,6 +64,11 @@ func (r *reader) Read(p *replica.Partition, tier *metadata.Tier, q *replica.Read
 	}
 
 	out.Data.Borrow(it, it.value.(*chunk).from(q.Offset), q.Offset, limit, q.MaxBytes, q.MinOne)
+	if err := r.hideErased(p, &out.Data); err != nil {
+		return r.report(p, err)
+	}
+	out.Data.DropEmptyRuns()
+
 	first, next := out.Data.FirstOffset(), out.Data.NextOffset()
 	if q.Committed {
 		out.Aborted = abortedIn(at.meta, first, next)
@@ -80,6 +85,29 @@ func (r *reader) Read(p *replica.Partition, tier *metadata.Tier, q *replica.Read
 	r.prefetch(p, tier, at.chunk.End, min(limit, p.Log().Bounds().Start), ahead)
 	return r.report(p, nil)
 }
+
+// hideErased replaces what was read with a copy if it has erased records. The cache keeps the objects as they are.
+func (r *reader) hideErased(p *replica.Partition, s *commitlog.Slice) error {
+	erased, first, next := p.Erased(), s.FirstOffset(), s.NextOffset()
+	if s.Len() == 0 || !erased.Overlaps(first, next-1) {
+		return nil
+	}
+
+	batches, removed, err := erased.Filter(r.engine.cfg.Codecs, s.Bytes())
+	if err != nil || removed {
+		s.Release()
+	}
+	if err == nil && removed {
+		s.Borrow(heap{}, batches, first, next, len(batches), true)
+	}
+	return err
+}
+
+// heap lends bytes that the garbage collector frees.
+type heap struct{}
+
+// Release implements commitlog.Lender.
+func (heap) Release() {}
 
 // report notes the result of a read in the partition's status, and returns the error that the consumer gets.
 func (r *reader) report(p *replica.Partition, err error) error {

@@ -27,6 +27,10 @@ func (l *leader) restore(ctx context.Context) error {
 		return fmt.Errorf("restore from %s: %w", source, err)
 	}
 
+	if err := l.repeatErasures(ctx, source, found.manifest); err != nil {
+		return fmt.Errorf("restore from %s: %w", source, err)
+	}
+
 	d := l.newDraft(found.manifest, -1)
 	d.Sources = append([]tiering.Home{source}, found.manifest.Inherited...)
 	d.Inherited = nil
@@ -116,7 +120,7 @@ func (l *leader) copyExtent(ctx context.Context, d *draft, e tiering.Extent) err
 	defer l.engine.buffers.give(buffer)
 
 	b := newBuilder(buffer.bytes()[:0], l.engine.options().chunkBytes(), e.Base)
-	if err := l.loadExtent(ctx, b, e); err != nil {
+	if _, _, err := l.loadExtent(ctx, b, e, l.replica.Erased()); err != nil {
 		return err
 	}
 

@@ -153,9 +153,9 @@ func (s *search) eachRecord(batch record.Batch, f func(offset, timestamp int64) 
 		return f(max(batch.BaseOffset(), s.from), batch.MaxTimestamp())
 	}
 
-	limit := record.OutputLimit(s.partition.Log().Options().MaxMessageBytes)
+	limit, erased := record.OutputLimit(s.partition.Log().Options().MaxMessageBytes), s.partition.Erased()
 	return batch.Each(s.reader.engine.cfg.Codecs, limit, func(r record.Record) error {
-		if r.Offset < s.from || r.Timestamp < s.least {
+		if r.Offset < s.from || r.Timestamp < s.least || erased.Has(r.Offset, batch.LeaderEpoch()) {
 			return nil
 		}
 		return f(r.Offset, r.Timestamp)

@@ -58,6 +58,10 @@ func (l *leader) uploadDue(now time.Time, tier *metadata.Tier) bool {
 
 // upload writes one object with stable records, and commits it.
 func (l *leader) upload(ctx context.Context) error {
+	if l.rewriting != nil {
+		l.rewriting.yielded = true
+	}
+
 	buffer, err := l.engine.buffers.take(ctx, l.objectBytes())
 	if err != nil {
 		return err
@@ -144,18 +148,24 @@ func (b *builder) addTransactions(log *commitlog.Log, from int64) error {
 	return nil
 }
 
-// putExtent uploads an extent with its index, and adds it to the draft.
-func (d *draft) putExtent(ctx context.Context, b *builder) error {
+// writeExtent uploads an extent with its index.
+func (d *draft) writeExtent(ctx context.Context, b *builder) (tiering.Extent, error) {
 	store := d.leader.engine.store
 	if err := store.uploads.wait(ctx, int64(len(b.data)), d.leader.engine.options().copyRate); err != nil {
-		return err
+		return tiering.Extent{}, err
 	}
 
 	extent, meta := b.finish(d.newKey(b.extent.End), d.leader.engine.cfg.Clock.Now())
 	if err := d.put(ctx, extent.Object, b.data); err != nil {
-		return err
+		return tiering.Extent{}, err
 	}
-	if err := putDocument(ctx, d, extent.Meta, meta); err != nil {
+	return extent, putDocument(ctx, d, extent.Meta, meta)
+}
+
+// putExtent uploads an extent, and adds it to the draft.
+func (d *draft) putExtent(ctx context.Context, b *builder) error {
+	extent, err := d.writeExtent(ctx, b)
+	if err != nil {
 		return err
 	}
 

@@ -74,6 +74,12 @@ func firstWithRecords(batches []byte) (b record.Batch, found bool) {
 	return b, found
 }
 
+// OnlyEmptyBatches reports whether a slice in memory has batches, and none of them has a record.
+func (s *Slice) OnlyEmptyBatches() bool {
+	_, found := firstWithRecords(s.b)
+	return len(s.b) > 0 && !found
+}
+
 // mayHaveEmpty reports whether a slice may have a batch without records.
 func (s *Slice) mayHaveEmpty() bool {
 	for b := record.Batch(s.b); len(b) > 0; b = b[b.Size():] {

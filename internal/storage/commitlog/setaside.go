@@ -48,6 +48,13 @@ func (d *Dir) Kept() map[[16]byte]int64 { return d.strays.RestorableBytes() }
 // HasAside reports whether a partition of that topic is set aside here.
 func (d *Dir) HasAside(topic [16]byte, partition int32) bool { return d.strays.Has(topic, partition) }
 
+// DeleteAside deletes a partition of that topic if it is set aside here. Its files go with the next EraseDeleted at the latest.
+func (d *Dir) DeleteAside(topic [16]byte, partition int32) {
+	if name, found := d.strays.Remove(topic, partition); found {
+		d.removeLater(name, 0)
+	}
+}
+
 // Rename gives what was set aside of a deleted topic to the topic that was restored from it, so that Open finds it there. It does
 // nothing if nothing of the partition is set aside.
 func (d *Dir) Rename(from [16]byte, to ID) error {

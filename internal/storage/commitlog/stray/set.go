@@ -135,6 +135,21 @@ func (s *Set) Review(restorable func(layout.ID) bool) (obsolete []string) {
 	return obsolete
 }
 
+// Remove forgets the stray of a partition, and returns its path for the caller to remove. It reports false if there is none.
+func (s *Set) Remove(topic [16]byte, partition int32) (name string, found bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	i := s.index(topic, partition)
+	if i < 0 {
+		return "", false
+	}
+
+	name = s.path(s.dirs[i].name)
+	s.dirs = slices.Delete(s.dirs, i, i+1)
+	return name, true
+}
+
 // RestorableBytes returns how many bytes of each deleted topic are set aside.
 func (s *Set) RestorableBytes() map[[16]byte]int64 {
 	measured := map[string]int64{}
