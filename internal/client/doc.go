@@ -14,6 +14,7 @@
 //   - decode: converts binary formats without a registry
 //   - delays: finds delay topics and their pending records
 //   - equality: proves that another cluster has the same records
+//   - erasures: erases records, and says what still has a copy
 //   - explain: says why a partition, a group or a transaction does not move
 //   - failure: gives each error a code, a reason and a remedy
 //   - features: reads and changes feature levels

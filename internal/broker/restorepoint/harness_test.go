@@ -12,12 +12,15 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tagged"
@@ -256,21 +259,18 @@ func (w *world) bounds(topic string, partition int32) (start, stable int64) {
 func (w *world) read(topic string, partition int32) (all []string) {
 	w.t.Helper()
 	start, end := w.bounds(topic, partition)
-	from := map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().At(start)}}
-	reader := w.Client(w.t, kgo.ConsumePartitions(from), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
-	defer reader.Close()
+	span := records.Span{Topic: topic, Partition: partition, Start: start, End: end}
 
-	for next := start; next < end; {
-		fetches := reader.PollFetches(w.ctx)
-		w.must(fetches.Err())
-		for r := range fetches.RecordsAll() {
-			next = r.Offset + 1
-			if !r.Attrs.IsControl() {
-				all = append(all, fmt.Sprintf("%d=%s", r.Offset, r.Value))
-			}
-		}
-	}
+	w.must(records.Read(w.ctx, w.commands(), []records.Span{span}, records.ReadOptions{Committed: true}, func(r *kgo.Record) error {
+		all = append(all, fmt.Sprintf("%d=%s", r.Offset, r.Value))
+		return nil
+	}))
 	return all
+}
+
+// commands returns the client for package client and those below it.
+func (w *world) commands() *client.Client {
+	return &client.Client{Client: w.client, Admin: w.admin, Timeout: testcluster.Patience, Now: time.Now}
 }
 
 func (w *world) expect(topic string, partition int32, want []string) {

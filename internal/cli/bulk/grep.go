@@ -12,7 +12,6 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/recordcmd"
-	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/match"
 )
 
@@ -35,7 +34,7 @@ func grep(a *app.App) *cobra.Command {
   klamm topic grep orders error -i -n 10 -f json
   klamm topic grep orders error -c`,
 		Long: "Search the keys, values and headers of a topic. Like grep, the command exits with 0 if it finds a\nrecord and with 1 if it finds none.\n\n" +
-			celHelp + "\n\n" + recordcmd.RangeHelp + "\n\n" + recordcmd.FormHelp,
+			recordcmd.CELHelp + "\n\n" + recordcmd.RangeHelp + "\n\n" + recordcmd.FormHelp,
 	}
 	f := c.Flags()
 	s := newScan(a, c, "searched", "offset", "range to search")
@@ -94,7 +93,7 @@ func grep(a *app.App) *cobra.Command {
 		if *count {
 			fmt.Fprintln(a.Out, sink.Records)
 		}
-		sayFailures(a, w)
+		recordcmd.SayFailures(a, w)
 		decoding.SayEncoded()
 		if *limit > 0 && sink.Records >= *limit {
 			a.Say("found %d, and stopped there", sink.Records) // records that were fetched but not searched do not count
@@ -109,11 +108,6 @@ func grep(a *app.App) *cobra.Command {
 	return c
 }
 
-// celHelp is the part of a command's help that explains --cel.
-const celHelp = `A CEL expression (cel.dev) can use key, value, json (the parsed value), headers, topic, partition,
-offset and timestamp. A record does not match if the expression fails, for example because a field
-is missing.`
-
 // addPatternFlags adds the flags to a command.
 func addPatternFlags(m *match.Pattern, c *cobra.Command) {
 	f := c.Flags()
@@ -123,11 +117,4 @@ func addPatternFlags(m *match.Pattern, c *cobra.Command) {
 	f.StringVar(&m.CEL, "cel", "", "search with a CEL expression instead of PATTERN")
 	f.StringSliceVar(&m.In, "in", nil, "search only in key, value or headers")
 	_ = c.RegisterFlagCompletionFunc("in", app.CompleteValues(match.Places()...))
-}
-
-// sayFailures reports if an expression failed for some records. It is called after the last match.
-func sayFailures(a *app.App, m *match.Matcher) {
-	if n, first := m.Failures(); n > 0 {
-		a.Say("the expression failed for %s: %s", humanize.Count(n, "record"), first)
-	}
 }

@@ -37,7 +37,7 @@ are placed by key otherwise. The command creates the target topic if it does not
 With --state, the command saves its position, and continues there when you run it again. After a
 crash, it can copy the last second's records twice.
 
-` + keepOffsetsHelp + "\n\n" + recordcmd.RangeHelp + "\n\n" + celHelp,
+` + keepOffsetsHelp + "\n\n" + recordcmd.RangeHelp + "\n\n" + recordcmd.CELHelp,
 	}
 	f := c.Flags()
 	r := replaying{scan: newScan(a, c, "copied", "range", "range to copy")}
@@ -347,7 +347,7 @@ func (r *replaying) copy(ctx context.Context, other *app.App, to *client.Client)
 // report says what a complete run has copied, and returns the failure for what it has skipped.
 func (r *replaying) report(records, bytes int64, began time.Time) error {
 	if r.match != nil {
-		sayFailures(r.App, r.match)
+		recordcmd.SayFailures(r.App, r.match)
 	}
 	r.Say("copied to %s: %s", r.to, app.Summary(records, bytes, "", time.Since(began)))
 	return r.incomplete()

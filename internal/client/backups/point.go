@@ -29,6 +29,8 @@ type Point struct {
 	Uploaded int64 `json:"uploaded_bytes"`
 	// HoldSeconds is the longest time for which a broker held back acknowledgements for it.
 	HoldSeconds float64 `json:"hold_seconds"`
+	// Erased is the erasure up to which it has no erased records.
+	Erased int64 `json:"-"`
 	// Label is the name that it was created with, or empty.
 	Label string `json:"name,omitempty"`
 	// KeptBy says what keeps it beyond the retention: KeptByRequest, points.Daily, points.Weekly, or nothing. KeptUntil is
@@ -52,6 +54,7 @@ func PointOf(s points.Summary) Point {
 		LeftOut:     s.LeftOut,
 		Bytes:       s.Bytes,
 		Uploaded:    s.Uploaded,
+		Erased:      s.Erased,
 		HoldSeconds: (time.Duration(s.HoldMicros) * time.Microsecond).Seconds(),
 	}
 }

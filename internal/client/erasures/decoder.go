@@ -1,0 +1,67 @@
+package erasures
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client/subjects"
+)
+
+// decoder converts the records that have a schema to JSON. An expression would match none of them as bytes, and the user would
+// take that for the proof that there is nothing to erase. It is safe for concurrent use.
+type decoder struct {
+	open func() (*subjects.Decoder, error)
+	// undecoded counts the records that stay as they are although they seem to have a schema.
+	undecoded subjects.Undecoded
+
+	mu     sync.Mutex
+	failed error // of the registry
+}
+
+// newDecoder calls registry for the first record that seems to have a schema. It may be nil.
+func newDecoder(registry func() (*subjects.Registry, error)) *decoder {
+	return &decoder{open: sync.OnceValues(func() (*subjects.Decoder, error) {
+		if registry == nil {
+			return nil, errors.New("no schema registry is known")
+		}
+
+		r, err := registry()
+		if err != nil {
+			return nil, err
+		}
+		return r.NewDecoder(true, true), nil
+	})}
+}
+
+// decode returns a record as the user thinks of it.
+func (d *decoder) decode(ctx context.Context, r *kgo.Record) *kgo.Record {
+	if !subjects.LooksEncoded(r) {
+		return r
+	}
+
+	bySchema, err := d.open()
+	if err != nil {
+		d.undecoded.Add(r, err)
+		return r
+	}
+
+	decoded, err := bySchema.Decode(ctx, r)
+	if _, invalid := errors.AsType[*subjects.RecordError](err); invalid {
+		d.undecoded.Add(r, err)
+	} else if err != nil {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.failed = err
+	}
+	return &decoded.Record
+}
+
+// err returns the error of the registry, after which the results of decode are not to be trusted.
+func (d *decoder) err() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.failed
+}
