@@ -20,6 +20,7 @@
 //     letters; hosts share (set.go, partition.go)
 //   - lag: how far groups are behind, which of them are stuck, and the jobs of queues, for metrics and health
 //     (surveyor.go, judge.go)
+//   - grow: keeps the order of keys while a topic gets more partitions (DESIGN.md, judge.go)
 //   - backup: snapshots of the metadata and of offsets in the store of tiered storage; checks the store, and tells
 //     clients what a lost cluster has there (engine.go, catalog.go)
 //   - eraser: carries out the erasures in the metadata, and keeps their lists in the store (DESIGN.md)

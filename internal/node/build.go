@@ -51,6 +51,7 @@ func (n *instance) build(ctx context.Context) (err error) {
 			Dirs: n.dirs.data, MetadataDir: n.dirs.metadata, Replicas: data.replicas,
 			Epoch: epoch, PreviousEpoch: previousEpoch, HasStore: e.store != nil,
 		})
+	data.growths = newGrowths(e, data, net.server)
 	limiter := newClientLimiter(e.cfg, net.server)
 	n.quotas = newQuotas(e.log, limiter.apply)
 
@@ -58,7 +59,7 @@ func (n *instance) build(ctx context.Context) (err error) {
 	observers = append(observers,
 		&net.credentials.deletions,
 		data.schemas, data.delays, data.replicas, data.groups, data.transactions, data.shares, data.delivery,
-		data.tiers, observer(data.observePoints), data.eraser, data.telemetry, data.teams,
+		data.tiers, observer(data.observePoints), data.eraser, data.telemetry, data.teams, data.growths,
 		&reconfigurer{keys: e.cfg.Keys, dynamic: data.dynamic, server: net.server, cleaner: data.cleaner, broker: n.broker, log: e.log},
 		n.quotas, e.cluster, observer(data.noticeRestoredTopics), n.broker, data.brokers.fences, n.admin)
 	if n.control, err = openControlPlane(ctx, e, net, addresses, &n.dirs, observers); err != nil {
@@ -107,7 +108,7 @@ func newHandlers(
 		Delays: data.delays, Saturated: data.saturation.saturated,
 		Services: e.host.Services, Teams: &data.teams.meters, TeamListeners: teamListeners(cfg),
 		Groups: data.groups, Transactions: data.transactions, Shares: data.shares, Router: data.router, Send: data.brokers.send,
-		Lag: data.lag, Cuts: data.cuts, ErasureProblem: data.eraser.Problem,
+		Lag: data.lag, Cuts: data.cuts, Growths: data.growths, ErasureProblem: data.eraser.Problem,
 
 		Controller: control.link, Quorum: control.balancer, MetadataLog: control.quorum, Feed: control.feed,
 		Meet: discovery.Meet, Raft: control.receive,

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/delivery"
 	"github.com/klamm/klamm/internal/broker/eraser"
 	"github.com/klamm/klamm/internal/broker/group"
+	"github.com/klamm/klamm/internal/broker/grow"
 	"github.com/klamm/klamm/internal/broker/lag"
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/restorepoint"
@@ -48,6 +49,7 @@ type dataPlane struct {
 	watchdog     *coordinator.Watchdog
 	delivery     *delivery.Set
 	lag          *lag.Surveyor
+	growths      *grow.Engine
 	telemetry    *telemetry.Manager
 	teams        *teams
 	backup       *backup.Engine       // nil without a store

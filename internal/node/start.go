@@ -155,6 +155,7 @@ func (n *instance) registerBroker(ctx context.Context) error {
 	if err := await(ctx, n.broker.Unfenced()); err != nil {
 		return err
 	}
+	n.stages.Start("growing topics", n.data.growths.Run)
 	n.stages.Start("load reports", n.data.replicas.ReportLoad)
 	logDifferences(n.log, n.cfg, n.cluster.Image())
 	return nil

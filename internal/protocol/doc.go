@@ -22,6 +22,7 @@
 //     objects, and the status (format.go, names.go)
 //   - erasure: the erased records of a partition, and batches without them (set.go)
 //   - erasing: what brokers, the controller and clients share about requests to erase records (erasure.go)
+//   - growth: what they share about a topic that gets more partitions and keeps the order of its keys
 //   - cuts: where all partitions ended at one instant, as brokers tell a standby
 //   - lookup: the query with which a client finds records by their keys, and its answer (lookup.go)
 //   - points: what they share about restore points: keys, objects, the state in the metadata, and clients' queries

@@ -13,6 +13,7 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/coordinator"
 	"github.com/klamm/klamm/internal/broker/delivery"
+	"github.com/klamm/klamm/internal/broker/grow"
 	"github.com/klamm/klamm/internal/broker/lag"
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/rpc"
@@ -67,6 +68,8 @@ type Deps struct {
 	Delivery *delivery.Set
 	// Lag finds out how far groups are behind. It may be nil.
 	Lag *lag.Surveyor
+	// Growths keeps the order of keys while topics get more partitions. It may be nil, and needs Lag otherwise.
+	Growths *grow.Engine
 	// Send makes a request to another broker.
 	Send      func(ctx context.Context, node int32, q wire.Message) (wire.Message, error)
 	Codecs    *record.Codecs
@@ -199,6 +202,9 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 	all.partitions.lag = &lagAPI{permissions: p, surveyor: d.Lag}
 	all.partitions.erasures = &erasureAPI{permissions: p, failures: f, controller: cc, problem: d.ErasureProblem}
 	all.groups.lag = all.partitions.lag
+	growths := growthAPI{permissions: p, engine: d.Growths, surveyor: d.Lag, delivery: d.Delivery}
+	all.produce.growths, all.partitions.growths = growths, growths
+	all.metadata.growths, all.topics.growths = growths, growths
 	all.auditor, all.produce.auditor = auditor, auditor
 	all.topics.store, all.operations.store = store, store
 	all.transactions = &transactionAPIs{groupAPIs: all.groups, producers: all.producers}

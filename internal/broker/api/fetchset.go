@@ -169,6 +169,7 @@ func (f *fetch) ask(c *rpc.Call, q *wire.FetchReader, room int) {
 	}
 	f.total, f.held, f.failed, f.flushing, f.given = 0, 0, false, false, f.given[:0]
 	f.query = replica.ReadQuery{Committed: f.committed, Follower: f.follower, FollowerID: q.ReplicaID, FollowerEpoch: q.ReplicaEpoch, FileRanges: f.version >= oldestBatchFetch}
+	f.query.InOrder = !f.follower && !q.ReadHeld
 	f.query.Class = iosched.Consume
 	if f.follower {
 		f.query.Class = iosched.CatchUp
@@ -416,7 +417,7 @@ const leastRoom = 64 << 10
 
 // cut reports whether p has records that did not fit into the response.
 func (f *fetch) cut(p *fetchPart) bool {
-	if p.err != nil || p.result == nil || p.size > 0 || p.result.Diverging {
+	if p.err != nil || p.result == nil || p.size > 0 || p.result.Diverging || p.result.Held {
 		return false
 	}
 	end := p.result.HighWatermark

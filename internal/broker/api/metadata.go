@@ -31,6 +31,7 @@ type metadataAPI struct {
 	settings
 	controller *controllerClient
 	clusterID  string
+	growths    growthAPI
 }
 
 // metadata returns the brokers, and topics with their leaders. It creates requested topics that do not exist, if the
@@ -63,6 +64,9 @@ func (api *metadataAPI) metadata(ctx context.Context, c *rpc.Call, q *wire.Metad
 			tags.Fields = append(tags.Fields, a.Tags.Fields...) // in the order of their ids
 		}
 		a.Tags = tags
+	}
+	if query, asked := q.Tags.Field(tagged.Growth); asked {
+		a.Tags = api.growths.describe(ctx, c, query, a.Tags)
 	}
 
 	var ids []int32
@@ -210,6 +214,10 @@ func (api *metadataAPI) metadataOf(leaders *leaderView, c *rpc.Call, q *wire.Met
 }
 
 func (api *metadataAPI) describeTopic(leaders *leaderView, c *rpc.Call, q *wire.MetadataRequest, t *metadata.Topic) wire.MetadataResponseMetadataResponseTopic {
+	if api.growths.engine.Watching() {
+		api.growths.engine.Described(c, t)
+	}
+
 	a := wire.MetadataResponseMetadataResponseTopic{
 		Name: &t.Name, TopicId: t.ID, IsInternal: isInternal(t.Name),
 		TopicAuthorizedOperations: api.operations(q.IncludeTopicAuthorizedOperations, c, auth.Topic, t.Name),

@@ -35,6 +35,7 @@ type partitionAPIs struct {
 	replicas *replica.Set
 	lag      *lagAPI
 	erasures *erasureAPI
+	growths  growthAPI
 }
 
 // flushTimeout is how long a reader waits for the disk to have what producers with
@@ -61,6 +62,9 @@ func newWaits(ctx context.Context) (waits, context.CancelFunc) {
 func (api *partitionAPIs) listOffsets(ctx context.Context, c *rpc.Call, q *wire.ListOffsetsRequest, r *rpc.Reply) wire.Message {
 	if query, asked := q.Tags.Field(tagged.Lag); asked && api.lag.surveyor != nil && api.isNode(c) {
 		return api.lag.answer(ctx, query, r)
+	}
+	if query, asked := q.Tags.Field(tagged.Growth); asked && api.growths.engine != nil && api.isNode(c) {
+		return api.growths.answer(ctx, query, r)
 	}
 
 	w, cancel := newWaits(ctx)

@@ -34,6 +34,7 @@ type produceAPI struct {
 	teams        *team.Meters
 	schemas      *SchemaChecks
 	delays       *DelayTopics
+	growths      growthAPI
 	parked       sync.Pool // *parkedProduce
 }
 
@@ -106,6 +107,9 @@ func (api *produceAPI) produce(ctx context.Context, calls []rpc.Call, replies []
 	}
 	if len(s.mirrored) > 0 {
 		api.appendMirrored(ctx, s, calls)
+	}
+	if api.growths.engine.Watching() {
+		api.growths.noteWrites(s, calls)
 	}
 	api.appendAll(s, &calls[0])
 	s.produced(calls[0].Conn)

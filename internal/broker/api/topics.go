@@ -35,6 +35,7 @@ func isInternal(name string) bool {
 
 // topicAPIs serves the APIs about topics: their creation, deletion, partitions and leaders.
 type topicAPIs struct {
+	growths growthAPI
 	permissions
 	failures
 	endpoints
@@ -222,9 +223,17 @@ func (api *topicAPIs) createPartitions(ctx context.Context, c *rpc.Call, q *wire
 		a.Results = append(a.Results, r)
 	}
 	ask := &wire.CreatePartitionsRequest{TimeoutMs: q.TimeoutMs, ValidateOnly: q.ValidateOnly}
+	action := controller.GrowthAction(q)
+	if action != "" { // no other field is passed on, because only brokers may send tagged.GrowthStep
+		ask.Tags = wire.OneTag(tagged.Growth, []byte(action))
+	}
 	for _, t := range q.Topics {
 		if !api.allowed(c, auth.Alter, auth.Topic, t.Name) {
 			fail(t.Name, code.TopicAuthorizationFailed)
+			continue
+		}
+		if err := api.growths.checkQueue(ctx, api.feed.Image(), t.Name, t.Count, action); err != nil {
+			fail(t.Name, err)
 			continue
 		}
 		ask.Topics = append(ask.Topics, t)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/protocol/growth"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -34,7 +35,11 @@ func (c Cluster) ofTopics(request wire.Message, emit func(Change)) (covered bool
 
 	case *wire.CreatePartitionsRequest:
 		for _, t := range q.Topics {
-			add(t.Name, fmt.Sprintf("grow to %d partitions", t.Count))
+			if controller.GrowthAction(q) == growth.Open {
+				add(t.Name, "open the new partitions")
+			} else {
+				add(t.Name, fmt.Sprintf("grow to %d partitions", t.Count))
+			}
 		}
 
 	case *wire.DeleteRecordsRequest:

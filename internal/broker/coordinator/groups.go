@@ -52,6 +52,25 @@ func NewGroups(o group.Options, cfg Config) *Groups {
 	}, cfg)}
 }
 
+// Observe is Shards.Observe, and also gives groups their offsets in new partitions.
+func (g *Groups) Observe(delta *metadata.Delta, image *metadata.Image) {
+	g.Shards.Observe(delta, image)
+
+	var grown []group.GrownTopic
+	for _, c := range delta.Changed {
+		if before := len(c.Before.Partitions); before < len(c.After.Partitions) {
+			grown = append(grown, group.GrownTopic{ID: c.After.ID, First: int32(before)})
+		}
+	}
+	if grown == nil {
+		return
+	}
+
+	for _, s := range g.all() {
+		s.tell(group.TopicsGrown(grown))
+	}
+}
+
 // ConsumerOffsets returns how many committed offsets this broker coordinates, without the checkpoints of schedulers. It
 // takes constant time, and does not wait. Shards that are being loaded do not count.
 func (g *Groups) ConsumerOffsets() int { return int(g.metrics.consumerOffsets.Load()) }

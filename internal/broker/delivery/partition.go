@@ -349,7 +349,7 @@ func (p *Partition) written() (w wire.WriteShareGroupStateRequestPartitionData, 
 // news reports whether there may be something for a member that waits. mu is held.
 func (p *Partition) news(now time.Time) bool {
 	offset, ok := p.state.Next(now, &p.settings.Options)
-	return ok && offset < p.replica.HighWatermark()
+	return ok && offset < p.replica.HighWatermark() && !p.replica.Hides(offset)
 }
 
 // tidy drops the share partition if the group has left in the meantime.

@@ -73,6 +73,7 @@ func (p *Partition) Read(now time.Time, max int, out *Records) error {
 		return nil
 	}
 	q := replica.ReadQuery{Offset: offset, MaxBytes: max, MinOne: true, Committed: settings.Committed, LeaderEpoch: p.epoch, FetchedEpoch: -1}
+	q.InOrder = true
 	q.Class = iosched.Consume
 	if err := p.replica.Read(&q, &out.read); errors.Is(err, code.OffsetOutOfRange) {
 		return nil // deleted in the meantime, or the log has lost its end; both are noticed by the next read

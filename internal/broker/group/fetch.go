@@ -57,6 +57,9 @@ func FetchOffsets(req *wire.OffsetFetchRequestOffsetFetchRequestGroup, stable bo
 				if ok && !o.topicID.IsZero() && !t.TopicId.IsZero() && o.topicID != t.TopicId {
 					ok = false
 				}
+				if !ok {
+					o, ok = r.unannouncedOffset(group, at)
+				}
 				if stable && g.unstable(at) {
 					ok, p.ErrorCode = false, int16(code.UnstableOffsetCommit)
 				}

@@ -88,6 +88,7 @@ func (j *judge) judge(g *Group) {
 			case p.Lag == Unknown:
 				t.Verdict = max(t.Verdict, Unanswered)
 			case p.Lag <= 0, g.Type == group.Share && isPaused(j.image, g.ID, t.Name):
+			case isHeld(j.image, t.Name, p.Index):
 			case g.Members == 0:
 				t.Verdict = max(t.Verdict, j.withoutMembers(g, t, p, busy))
 			case g.Type == group.Share:

@@ -2,7 +2,6 @@ package lag
 
 import (
 	"context"
-	"slices"
 
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/queue"
@@ -45,7 +44,7 @@ func (s *Surveyor) surveyQueues(ctx context.Context) []Queue {
 
 	var questions []queueQuestion
 	for _, name := range s.cfg.Delivery.Queues() {
-		if topic := r.image.Topic(name); topic != nil && firstLeader(topic) == s.cfg.NodeID {
+		if topic := r.image.Topic(name); topic != nil && topic.FirstLeader() == s.cfg.NodeID {
 			questions = append(questions, r.aboutQueue(topic, s.cfg.Delivery.Settings(name).LetterTopic))
 		}
 	}
@@ -59,16 +58,6 @@ func (s *Surveyor) surveyQueues(ctx context.Context) []Queue {
 	s.findUnserved(ctx, r.image, queues)
 
 	return queues
-}
-
-// firstLeader returns the leader of the first partition that has one.
-func firstLeader(topic *metadata.Topic) int32 {
-	i := slices.IndexFunc(topic.Partitions, func(p metadata.Partition) bool { return p.Leader != metadata.NoLeader })
-	if i < 0 {
-		return metadata.NoLeader
-	}
-
-	return topic.Partitions[i].Leader
 }
 
 func (r *round) aboutQueue(topic *metadata.Topic, deadTopic string) queueQuestion {

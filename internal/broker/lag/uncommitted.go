@@ -74,6 +74,7 @@ func (j *judge) judgeUncommitted(g *Group, t *Topic, busy map[int32]bool) {
 		at := g.assignmentOf(t.Name, p.Index)
 
 		switch {
+		case isHeld(j.image, t.Name, p.Index):
 		case !g.commits:
 			t.UncommittedRecords += max(p.Lag, 0)
 		case p.hasBaseline:

@@ -46,6 +46,7 @@ func (s *Set) Observe(delta *metadata.Delta, image *metadata.Image) {
 		s.configure(delta.Configs, image)
 	}
 	s.observeTiers(delta, image)
+	s.observeGrowths(delta, image)
 	if first {
 		s.findRestored()
 	}
@@ -289,6 +290,7 @@ func (s *Set) open(m *metadata.Topic, index int32, home *commitlog.Dir, opts com
 	p.tier.log, p.hidden.log = &p.log, &p.log
 	p.tier.store = store{set: s, partition: p}
 	p.setLeader(-1, -1)
+	p.setGrowth(m.Growth)
 	if image := s.latestImage(); image != nil { // the log's options depend on the entry
 		p.tier.set(tierStatusOf(image, m.Name, metadata.PartitionID{Topic: m.ID, Index: index}))
 	}

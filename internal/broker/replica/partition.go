@@ -33,6 +33,7 @@ type Partition struct {
 	tier      tierState
 	hidden    hiddenRecords
 	validator validator
+	readHold  readHold
 
 	// flushEvery is flush.messages, math.MaxInt64 for never. The log does not get
 	// it, because it would then wait for the disk inside Append, under mu. Here

@@ -16,6 +16,7 @@ type ReadQuery struct {
 	MaxBytes      int
 	MinOne        bool  // at least one whole batch, even if it exceeds MaxBytes (KIP-74)
 	Committed     bool  // read_committed: stop at the last stable offset
+	InOrder       bool  // a held partition shows no record; see Partition.Hides
 	LeaderEpoch   int32 // the leader epoch that the reader knows; -1 for unknown (KIP-320)
 	FetchedEpoch  int32 // epoch of the last record that the reader has, to detect divergence; -1 for unknown (KIP-595)
 	FileRanges    bool  // large results may be ranges of a file, for sendfile
@@ -39,6 +40,8 @@ type ReadResult struct {
 	Aborted []commitlog.AbortedTxn
 	// Remote says that the records are in the store, and Loading that they have yet to arrive. Readers are woken then.
 	Remote, Loading bool
+	// Held says that the partition shows this reader no record yet. Readers are woken when it does.
+	Held bool
 	// CompactedTo comes with the records for a follower; see commitlog.LogCompactor.CompactedTo.
 	CompactedTo int64
 	// Floor is for the follower of a standby, and otherwise 0; see commitlog.LogCompactor.Floor.
@@ -67,6 +70,7 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 	out.Diverging, out.Remote = false, false
 	out.Loading, out.Floor = false, 0
 	out.Aborted, out.Seed = nil, nil
+	out.Held = false
 	out.HighWatermark, out.LastStable, out.LogStart = -1, -1, -1
 	leader, epoch := p.Leader()
 	switch {
@@ -88,6 +92,10 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 	case q.Follower:
 	case q.Offset < startOf(b, tier):
 		return code.OffsetOutOfRange
+	case q.InOrder && p.Hides(q.Offset):
+		out.Held = true
+		out.setOffsets(b, tier)
+		return nil
 	case q.Offset < b.Start:
 		return p.readRemote(q, b, tier, out)
 	case status.phase == tierRestoring || tier != nil && b.End < tier.End: // a follower that has yet to catch up
@@ -152,6 +160,9 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 // readLog reads the records for a query that the log, with the bounds b, can answer.
 func (p *Partition) readLog(l *commitlog.Log, q *ReadQuery, b commitlog.Bounds, tier *metadata.Tier, out *ReadResult) error {
 	limit := q.limit(b)
+	if q.InOrder { // after the bounds were read, so that it covers a delay of any record within them
+		limit = min(limit, p.readHold.limit())
+	}
 	if q.Offset >= limit {
 		if err := l.Failed(); err != nil {
 			return p.unlessGone(err)

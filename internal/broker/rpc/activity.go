@@ -102,6 +102,18 @@ func (a *Activity) Produced(topic string, records, bytes int64) {
 	}
 }
 
+// MayHaveProduced reports whether the client has produced to a topic, or to more topics than are remembered.
+func (a *Activity) MayHaveProduced(topic string) bool {
+	t := a.traffic.Load()
+	if t == nil {
+		return false
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.produced) >= MostTopics || slices.Contains(t.produced, topic)
+}
+
 // Fetches records a topic that the client fetches from. The memory of topic must not be reused.
 func (a *Activity) Fetches(topic string) {
 	if t := a.carry(); !t.lastFetched.has(topic) {

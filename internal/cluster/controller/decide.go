@@ -71,7 +71,7 @@ func Decide(q wire.Message, by Asker) (Decision, error) {
 	case *wire.CreateDelegationTokenRequest:
 		return createDelegationToken(q, by.Principal), nil
 	case *wire.CreatePartitionsRequest:
-		return createPartitions(q, by), nil
+		return decidePartitions(q, by), nil
 	case *wire.CreateTopicsRequest:
 		return createTopics(q, by), nil
 	case *wire.DeleteAclsRequest:

@@ -89,10 +89,11 @@ func addDelayConfigs(values map[string]string) error {
 	return nil
 }
 
-// checkDelayPartitions refuses to give a delay topic partitions that its target lacks.
-func checkDelayPartitions(img *metadata.Image, name string, partitions int) error {
+// checkDelayPartitions refuses to give a delay topic partitions that its target lacks. grown has the topics that get
+// partitions in the same step.
+func checkDelayPartitions(img *metadata.Image, name string, partitions int, grown map[string]int) error {
 	target := img.Topic(delay.Target(img.Config(metadata.TopicResource, name)))
-	if target != nil && partitions > len(target.Partitions) {
+	if target != nil && partitions > max(len(target.Partitions), grown[target.Name]) {
 		return code.Errorf(code.InvalidPartitions,
 			"Topic '%s' cannot have more partitions than its target '%s', which has %d; add them there first.",
 			name, target.Name, len(target.Partitions))

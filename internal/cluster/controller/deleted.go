@@ -125,6 +125,7 @@ func (c *creation) restore(t *wire.CreateTopicsRequestCreatableTopic, from strin
 		recs = append(recs, &parts[n])
 	}
 	recs = append(recs, inheritTiers(c.img, old, id)...)
+	recs = append(recs, inheritGrowth(old, id)...)
 	admit := func() error { return c.teams.restore(t.Name, id, old, c.quota.take) }
 	if err := c.capacity.addPartitions(t.Name, parts, admit); err != nil {
 		return err

@@ -529,6 +529,7 @@ func createPartitions(req *wire.CreatePartitionsRequest, by Asker) Decision {
 			asked[req.Topics[i].Name]++
 		}
 		left := env.Defaults.MaxPartitionsPerRequest
+		grown := map[string]int{} // the new numbers of partitions so far
 		placer, teams, room := newPlacer(img, env.Rand), newTeamGrowth(img, env), newCapacity(img)
 		for i := range req.Topics {
 			t := &req.Topics[i]
@@ -545,12 +546,17 @@ func createPartitions(req *wire.CreatePartitionsRequest, by Asker) Decision {
 				parts, err = morePartitions(img, env, placer, room, t, left)
 			}
 			if err == nil {
+				err = checkDelayPartitions(img, t.Name, int(t.Count), grown)
+			}
+			if err == nil {
 				err = room.addPartitions(t.Name, parts, func() error {
 					return teams.add(t.Name, len(parts), int64(len(parts[0].Replicas)), quota.take)
 				})
 			}
 			if err != nil {
 				parts = nil
+			} else {
+				grown[t.Name] = int(t.Count)
 			}
 			left -= len(parts)
 			for i := range parts {
@@ -586,9 +592,6 @@ func morePartitions(
 		return nil, tooMany(t.Name, env)
 	}
 	if err := room.checkCount(t.Name, want-have); err != nil {
-		return nil, err
-	}
-	if err := checkDelayPartitions(img, t.Name, want); err != nil {
 		return nil, err
 	}
 	factor := len(topic.Partitions[0].Replicas)

@@ -48,6 +48,7 @@ func (f *Fetcher) nextRequest(broker int32, round int) (cursors []*Cursor, posit
 		partitionBytes: f.o.PartitionBytes,
 		wait:           cmp.Or(f.o.MaxWait, maxWait),
 		uncommitted:    f.o.Uncommitted,
+		inOrder:        f.o.InOrder,
 	}
 
 	f.mu.Lock()

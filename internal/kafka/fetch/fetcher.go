@@ -69,6 +69,9 @@ type Options struct {
 
 	// Uncommitted reads up to the high watermark, with the records of open and aborted transactions.
 	Uncommitted bool
+	// InOrder is for the members of a group. A new partition of a topic that grows then shows no record until the groups have
+	// read the earlier records of its keys. The fetcher's cursors must have no end.
+	InOrder bool
 	// Markers makes TakeBatches return the records that end transactions too.
 	Markers bool
 	// Decompressor replaces NewDecompressor's in TakeBatches, for example to charge a budget. It may be nil.

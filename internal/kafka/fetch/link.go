@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 const (
@@ -39,6 +41,7 @@ type link struct {
 
 // limits are the sizes of a fetch, and how long it waits for records.
 type limits struct {
+	inOrder                  bool // as in Options
 	maxBytes, partitionBytes int32
 	wait                     time.Duration
 	rack                     string // lets the leader name a closer replica
@@ -153,6 +156,9 @@ func newRequest(positions []position, lim limits) *kmsg.FetchRequest {
 	q := kmsg.NewPtrFetchRequest()
 	q.MaxBytes = lim.maxBytes
 	q.Rack = lim.rack
+	if !lim.inOrder {
+		q.UnknownTags.Set(tagged.ReadHeld, nil)
+	}
 	if !lim.uncommitted {
 		q.IsolationLevel = readCommitted
 	}

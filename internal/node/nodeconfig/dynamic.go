@@ -47,10 +47,17 @@ func (d *Dynamic) TopicOptions(image *metadata.Image, topic string) (commitlog.O
 	})
 	if t := image.Topic(topic); t != nil {
 		opts.DeletedAt, opts.AwayMs = t.Origin.DeletedAt, t.Origin.Away
+		if t.Growth.HoldsAny() { // nobody can read the records of its new partitions yet
+			opts.RetentionMs, opts.RetentionBytes = -1, -1
+			opts.MinCompactionLagMs = max(opts.MinCompactionLagMs, neverMs)
+		}
 	}
 	opts.Reserved = topic == coordinator.OffsetsTopic || topic == coordinator.TransactionsTopic || topic == coordinator.SharesTopic
 	return opts, err
 }
+
+// neverMs is a century, which can be added to a timestamp without an overflow.
+const neverMs = 100 * 365 * 24 * 60 * 60 * 1000
 
 // GroupValue implements group.Options.Value.
 func (d *Dynamic) GroupValue(image *metadata.Image, group, key string) string {

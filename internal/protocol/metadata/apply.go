@@ -213,7 +213,7 @@ func (b *builder) apply(rec Record) error {
 	case *wire.NoOpRecord:
 		ids, _ := r.Tags.Field(tagged.Forgotten)
 		b.forget(ids)
-		return errors.Join(b.changeTier(r.Tags), b.changeBackup(r.Tags), b.changeErasures(r.Tags))
+		return errors.Join(b.changeTier(r.Tags), b.changeBackup(r.Tags), b.changeErasures(r.Tags), b.changeGrowth(r))
 	default:
 		return corrupt("metadata record %T of type %d cannot be applied by this build; a newer release wrote it", rec, rec.Key())
 	}

@@ -200,6 +200,9 @@ func snapshotTopic(t *Topic, emit func(Record)) {
 	for n := range t.Partitions {
 		emit(t.Partitions[n].record(t.ID, int32(n)))
 	}
+	if t.Growth != nil {
+		emit(GrowthRecord(t.ID, t.Growth))
+	}
 }
 
 // snapshotDeleted emits records that create the deleted topics and delete them again. They come before the others, whose names

@@ -23,6 +23,7 @@ type Delta struct {
 	Brokers     []int32          // registered, changed or unregistered; sorted
 	ACLs        []wire.UUID      // created or deleted; sorted
 	Tiers       []PartitionID    // whose entries changed; sorted
+	Growths     []wire.UUID      // topics whose Growth changed
 	Features    bool
 	Controllers bool
 	ProducerIDs bool
@@ -51,6 +52,7 @@ type TopicChange struct {
 // Empty reports whether the delta has no changes.
 func (d *Delta) Empty() bool {
 	return len(d.Created)+len(d.Deleted)+len(d.Changed)+len(d.Configs)+len(d.Brokers)+len(d.ACLs)+len(d.Tiers) == 0 &&
+		len(d.Growths) == 0 &&
 		!(d.Features || d.Controllers || d.ProducerIDs || d.Quotas || d.SCRAM || d.Tokens || d.Kept || d.Backup || d.Erasures)
 }
 
@@ -108,6 +110,7 @@ func Diff(before, after *Image) *Delta {
 	d.ProducerIDs = before.nextProducerID != after.nextProducerID
 	d.ACLs = compareACLs(before, after)
 	d.Tiers = compareTiers(before, after)
+	d.Growths = compareGrowths(before, after)
 	d.Quotas = !same(&before.quotas, &after.quotas)
 	d.SCRAM = !same(&before.scrams, &after.scrams)
 	d.Tokens = !same(&before.tokens, &after.tokens)
@@ -127,6 +130,8 @@ func (d *Delta) sort() {
 	slices.Sort(d.Brokers)
 	slices.SortFunc(d.ACLs, func(a, b wire.UUID) int { return bytes.Compare(a[:], b[:]) })
 	d.ACLs = slices.Compact(d.ACLs)
+	slices.SortFunc(d.Growths, func(a, b wire.UUID) int { return bytes.Compare(a[:], b[:]) })
+	d.Growths = slices.Compact(d.Growths)
 	slices.SortFunc(d.Tiers, PartitionID.compare)
 	d.Tiers = slices.Compact(d.Tiers)
 }

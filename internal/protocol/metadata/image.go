@@ -62,6 +62,7 @@ type Topic struct {
 	ID         wire.UUID
 	Partitions []Partition // the index is the partition's number
 	Origin     Origin      // where it was restored from
+	Growth     *Growth     // nil unless it has just got more partitions
 }
 
 // Partition is the state of a partition, as the controller decides it.

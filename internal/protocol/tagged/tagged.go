@@ -85,6 +85,13 @@ const (
 	Lookup        = 0x6b90 // a search for the records of some keys, instead of offsets
 )
 
+// Fields about topics that get more partitions.
+const (
+	Growth     = 0x6b9c // the state of a growth, a client's action or query, or a broker's survey
+	GrowthStep = 0x6b9d // a broker moves a growth on
+	ReadHeld   = 0x6b9e // the reader gets the records of held partitions too; it has no answer
+)
+
 // Limits in bytes.
 const (
 	// MaxPortableBytes is how much every release accepts in all of these fields of one message or record together.
@@ -204,6 +211,15 @@ var fields = []Field{
 	{"AlterReplicaLogDirsResponse", Scrubs, "int16 error code", 2},
 	{"DescribeClientQuotasRequest", Teams, "empty, or a team's name", MaxPortableBytes},
 	{"DescribeClientQuotasResponse", Teams, "JSON of team.Status", Unlimited},
+
+	{"NoOpRecord", Growth, "JSON of metadata.Growth", Unlimited},
+	{"CreatePartitionsRequest", Growth, "growth.Action", MaxNoteBytes},
+	{"CreatePartitionsRequest", GrowthStep, "JSON of controller's growthStep", Unlimited},
+	{"ListOffsetsRequest", Growth, "JSON of grow.Query", Unlimited},
+	{"ListOffsetsResponse", Growth, "JSON of grow.Report", Unlimited},
+	{"MetadataRequest", Growth, "JSON of growth.Query", MaxQueryBytes},
+	{"MetadataResponse", Growth, "JSON of []growth.Status", Unlimited},
+	{"FetchRequest", ReadHeld, "empty", 0},
 
 	// These two requests carry queries because they need describe and alter on the cluster, may take long, and do nothing
 	// in Apache Kafka if they name no topic.

@@ -16,6 +16,7 @@ type FetchReader struct {
 	RackID         string
 	ClusterID      string // "" when null or absent
 	LinkProbe      byte   // the value of tagged.LinkProbe; 0 when absent
+	ReadHeld       bool   // tagged.ReadHeld is present
 
 	d         Decoder
 	forgotten Decoder // at the forgotten topics
@@ -156,6 +157,9 @@ func (r *FetchReader) tags(d *Decoder) {
 			var s FetchRequestReplicaState
 			s.decode(d, r.version)
 			r.ReplicaID, r.ReplicaEpoch = s.ReplicaId, s.ReplicaEpoch
+		case t.id == tagged.ReadHeld:
+			d.unknown(&t)
+			r.ReadHeld = true
 		case t.id == tagged.LinkProbe:
 			if value := d.unknown(&t); len(value) == 1 {
 				r.LinkProbe = value[0]

@@ -395,6 +395,13 @@ func (in *Instance) newFetcher(ctx context.Context, cl *kgo.Client, partitionByt
 	return fetch.New(cl, in.fetcherOptions(ctx, partitionBytes, memoryBytes))
 }
 
+// inputOptions returns the options of a fetcher for the group's own partitions.
+func (in *Instance) inputOptions(ctx context.Context) fetch.Options {
+	o := in.fetcherOptions(ctx, inputBytes, in.budget.fetched)
+	o.InOrder = true
+	return o
+}
+
 func (in *Instance) fetcherOptions(ctx context.Context, partitionBytes int32, memoryBytes int) fetch.Options {
 	return fetch.Options{
 		PartitionBytes: partitionBytes,

@@ -477,7 +477,7 @@ func (h *poolHost) newReader(ctx context.Context, maxWait time.Duration) (*viewR
 		return nil, err
 	}
 
-	o := in.fetcherOptions(h.writer.application, inputBytes, in.budget.fetched)
+	o := in.inputOptions(h.writer.application)
 	o.MaxWait = maxWait
 
 	r := &viewReader{in: in, ctx: ctx, fetcher: fetch.New(cl, o), wake: make(chan struct{}, 1), checkTopics: h.checkTopicsInUse}

@@ -98,7 +98,7 @@ func (t *thread) runSession(ctx context.Context) (err error) {
 	}
 
 	t.awaitStart("join its group")
-	s.fetcher = in.newFetcher(ctx, s.producer.writer.Client(), inputBytes, in.budget.fetched)
+	s.fetcher = fetch.New(s.producer.writer.Client(), in.inputOptions(ctx))
 	s.env = s.newEnv(ctx)
 	s.watchdog = newWatchdog(s)
 

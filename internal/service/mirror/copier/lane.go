@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/service/mirror/pipe"
 )
 
@@ -255,6 +256,7 @@ func (a asked) find(t kmsg.FetchResponseTopic, index int32) *partition {
 func (l *lane) request(size int) (*kmsg.FetchRequest, asked) {
 	request := kmsg.NewPtrFetchRequest()
 	request.MinBytes, request.MaxBytes, request.MaxWaitMillis = 1, int32(size), int32(maxWait.Milliseconds())
+	request.UnknownTags.Set(tagged.ReadHeld, nil) // a copy must not lag behind because a group of the source does
 	if l.partitions[0].rewrites() {
 		request.IsolationLevel = 1
 	}
