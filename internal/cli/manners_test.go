@@ -28,7 +28,7 @@ func leaves(f func(path string, c *cobra.Command)) {
 
 // verbsThatChange are the names of commands that change a cluster, files or settings.
 var verbsThatChange = []string{
-	"abort", "create", "alter", "clone", "delete", "redrive", "add-partitions", "trim", "empty", "import", "replay", "seek", "forget", "log-level", "use", "edit", "init", "man", "format", "produce",
+	"abort", "create", "alter", "clone", "delete", "redrive", "add-partitions", "open-partitions", "trim", "empty", "import", "replay", "seek", "forget", "log-level", "use", "edit", "init", "man", "format", "produce",
 	"passwd", "renew", "move", "cancel", "elect", "add", "drain", "undrain", "remove", "rebalance", "up", "kill", "pause", "resume", "split", "heal", "down", "restore", "purge",
 	"upgrade", "promote", "failover", "reverse", "resync", "apply", "accept",
 }
@@ -59,7 +59,7 @@ var printNothing = []string{
 	"backup delete", "backup release", "connect snapshot", "team delete", "cluster balancer pause", "cluster balancer resume",
 	"mirror pause", "mirror resume", "mirror delete", "mirror serve", "connect plugins add", "connect plugins remove",
 	"cluster export", "queue create", "queue alter", "queue send", "queue work", "queue retry", "queue delete",
-	"queue pause", "queue resume", "queue discard", "streams accept-failover", "job accept",
+	"queue pause", "queue resume", "queue discard", "streams accept-failover", "job accept", "topic open-partitions",
 }
 
 // readRecords are the commands whose -o is the offset to start at and whose -f is the format.

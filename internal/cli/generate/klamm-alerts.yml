@@ -467,6 +467,18 @@ groups:
           runbook: >-
             `klamm queue dead {{ $labels.queue }}` shows their reasons. After mending the cause, `klamm queue retry
             {{ $labels.queue }}` moves them back.
+      - alert: KlammPartitionsHeld
+        expr: >-
+          max by (topic) (klamm_topic_held_partitions) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} new partitions of {{ $labels.topic }} still show no records to consumers."
+          description: "They wait for a producer or a group, so that keys keep their order. Retention waits too."
+          runbook: >-
+            `klamm topic describe {{ $labels.topic }}` names who is awaited, and `klamm topic open-partitions
+            {{ $labels.topic }}` ends the wait.
       - alert: KlammTransactionHangs
         expr: >-
           klamm_transactions_hanging > 0

@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client/impact"
 	"github.com/klamm/klamm/internal/client/queues"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
@@ -153,19 +154,17 @@ func alter(a *app.App) *cobra.Command {
 		}
 
 		a.Say("%s queue %s", app.Verb(spec.DryRun, "changed", "would change"), args[0])
-		if spec.Partitions > 0 {
-			a.Say("a key may get another partition, so its new jobs can overtake those that wait")
-		}
 		return nil
 	})
 	return c
 }
 
-// confirmSpec asks before the queue's topic loses records, such as the finished jobs that other groups have not read.
+// confirmSpec asks before the queue's topic loses records, such as the finished jobs that other groups have not read,
+// or the order of its keys.
 func confirmSpec(ctx context.Context, a *app.App, cl *client.Client, harm *app.Harm, name string, spec queues.Spec) error {
 	// The brokers refuse every other setting that would delete jobs, and Alter reports that.
 	keep, changesKeep := spec.Topic[queue.KeyKeepFinished]
-	if !changesKeep {
+	if !changesKeep && spec.Partitions == 0 {
 		return nil
 	}
 
@@ -174,7 +173,18 @@ func confirmSpec(ctx context.Context, a *app.App, cl *client.Client, harm *app.H
 		return queues.Check(ctx, cl, name)
 	}
 
-	change := impact.OfSteps(config, []settings.Step{{Key: queue.KeyKeepFinished, New: &keep}})
+	change := impact.Change{Topic: name}
+	if changesKeep {
+		change = impact.OfSteps(config, []settings.Step{{Key: queue.KeyKeepFinished, New: &keep}})
+	}
+	if spec.Partitions > 0 {
+		t, err := topics.FindOne(ctx, cl, name)
+		if err != nil {
+			return err
+		}
+		change.From, change.To = len(t.Partitions), int(spec.Partitions)
+	}
+
 	found := impact.Of(ctx, cl, impact.FindJobs(ctx, cl, a.SQLServer()), []impact.Change{change})[0]
 	a.Warn(found.Warnings()...)
 	if !found.Harms || spec.DryRun {

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/impact"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/protocol/growth"
 )
 
 // step is the change of one key of a topic.
@@ -34,7 +35,7 @@ func alter(a *app.App) *cobra.Command {
 		Long: `Changes the configuration or the number of partitions. Times and sizes may have a unit, such as 30d or 10GB.
 
 If a change can delete records, or concerns a view, a query or a connector, the command warns. It needs confirmation
-if the topic would lose records within 12 hours, or if it is compacted and gets more partitions.`,
+if the topic would lose records within 12 hours, or if more partitions would cost it the order of its keys.`,
 		Example: `  klamm topic alter orders --set retention.ms=30d --unset segment.ms
   klamm topic alter orders --append cleanup.policy=compact
   klamm topic alter orders payments -p 12
@@ -72,6 +73,7 @@ if the topic would lose records within 12 hours, or if it is compacted and gets 
 			if err := printSteps(a, form, *dry, steps); err != nil {
 				return err
 			}
+			noteGrowth(ctx, a, cl, able, steps)
 			return app.Partly(a, done, fails)
 		})
 	}
@@ -106,7 +108,7 @@ func (j alteration) plan(ctx context.Context, cl *client.Client, found []kadm.To
 		if planned, refused := j.planTopic(ctx, cl, t, configs[t.Topic]); len(refused) > 0 {
 			fails = append(fails, refused...)
 		} else {
-			planned.change.Grows = j.partitions > len(t.Partitions)
+			planned.change.From, planned.change.To = len(t.Partitions), j.partitions
 			able = append(able, planned)
 		}
 	}
@@ -151,7 +153,7 @@ func confirm(ctx context.Context, a *app.App, cl *client.Client, harm *app.Harm,
 	jobs := impact.FindJobs(ctx, cl, a.SQLServer())
 	concernsJobs := false
 	for n, i := range impact.Of(ctx, cl, jobs, changes) {
-		concernsJobs = concernsJobs || i.Loss != "" || changes[n].Grows
+		concernsJobs = concernsJobs || i.Loss != "" || changes[n].Grows()
 		a.Warn(i.Warnings()...)
 		if i.Harms || len(i.Jobs) > 0 && a.Interactive() {
 			risky = append(risky, i.Topic)
@@ -207,11 +209,23 @@ func (j alteration) run(ctx context.Context, a *app.App, cl *client.Client, plan
 	return steps, done, fails
 }
 
+// noteGrowth says what becomes of the order of keys, once for all topics that are alike.
+func noteGrowth(ctx context.Context, a *app.App, cl *client.Client, planned []plannedTopic, steps []step) {
+	noted := map[bool]bool{}
+	for _, t := range planned {
+		c := t.change
+		keepsOrder := growth.KeepsOrder(c.From, c.To)
+		hasGrown := slices.ContainsFunc(steps, func(s step) bool { return s.Topic == t.Topic && s.Key == partitionsKey })
+
+		if hasGrown && !noted[keepsOrder] {
+			a.Say("note: %s", impact.GrowthNote(ctx, cl, c.From, c.To))
+			noted[keepsOrder] = true
+		}
+	}
+}
+
 // printSteps prints what was changed, or would be.
 func printSteps(a *app.App, form *app.Form, dry bool, steps []step) error {
-	if slices.ContainsFunc(steps, func(s step) bool { return s.Key == partitionsKey }) {
-		defer a.Say("note: with more partitions, most keys go to another partition; their older records do not move")
-	}
 	if form.Human() {
 		verb := app.Verb(dry, "changed", "would change")
 		for _, s := range steps {

@@ -17,7 +17,13 @@ import (
 func addPartitions(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "add-partitions NAME [N]", Short: "Add partitions to a topic",
-		Example: "  klamm topic add-partitions orders 2          # two more\n  klamm topic add-partitions orders --to 12    # twelve in total\n  klamm topic add-partitions orders --to 12 --dry-run",
+		Long: `Adds partitions to a topic. If the new number is a multiple of the old one, each key keeps its order: the new
+partitions accept records at once, and show them when the active groups have read the older ones.
+
+Any other number needs confirmation if the topic has keys. So does a compacted topic.`,
+		Example: `  klamm topic add-partitions orders --to 12 --wait    # twelve in total
+  klamm topic add-partitions orders 6                 # six more
+  klamm topic add-partitions orders --to 12 --dry-run`,
 	}
 	form := app.OutputFlag(c)
 	to := c.Flags().Int32("to", 0, "new total number of partitions")
@@ -25,6 +31,7 @@ func addPartitions(a *app.App) *cobra.Command {
 	dry := harm.DryRun
 	_ = c.RegisterFlagCompletionFunc("confirm", a.CompleteTopics())
 	wait := app.WaitFlag(c)
+	c.Flags().Lookup("wait").Usage = "wait until producers have switched, and the new partitions wait only for groups"
 	c.Args = func(c *cobra.Command, args []string) error {
 		if c.Flags().Changed("to") {
 			return app.Exactly("NAME")(c, args)
@@ -61,12 +68,18 @@ func addPartitions(a *app.App) *cobra.Command {
 			if len(fails) > 0 {
 				return fails[0]
 			}
-			if *wait && len(steps) > 0 && !*dry {
-				if err := everywhere(ctx, a, cl, map[string]int{t.Topic: want}); err != nil {
-					return err
-				}
+			if err := printSteps(a, form, *dry, steps); err != nil {
+				return err
 			}
-			return printSteps(a, form, *dry, steps)
+			noteGrowth(ctx, a, cl, able, steps)
+
+			if !*wait || *dry {
+				return nil
+			}
+			if err := everywhere(ctx, a, cl, map[string]int{t.Topic: want}); err != nil {
+				return err
+			}
+			return awaitLine(ctx, a, cl, t.Topic)
 		})
 	}
 	return c

@@ -16,7 +16,7 @@ func Noun(a *app.App) *cobra.Command {
   klamm topic alter orders --set retention.ms=3600000
   klamm topic delete orders`,
 		list(a), describe(a), create(a), alter(a), config(a), clone(a), remove(a), restore(a), purge(a), addPartitions(a),
-		trim(a), empty(a), erase(a), listErasures(a),
+		openPartitions(a), trim(a), empty(a), erase(a), listErasures(a),
 		pending(a))
 	n.AddCommand(bulk.Commands(a)...)
 	return n

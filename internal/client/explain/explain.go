@@ -160,6 +160,9 @@ func (e *explainer) partitions(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	if held := e.growthCauses(e.findGrowths(ctx), facts); len(held) > 0 {
+		e.add("partition", name, held, "")
+	}
 	fine := 0
 	for _, p := range facts {
 		if found := p.causes(); len(found) > 0 || len(facts) == 1 {
@@ -230,6 +233,7 @@ func (e *explainer) causesOfGroups(
 	}
 
 	advances := e.findAdvancing(ctx, all)
+	growing := e.findGrowths(ctx)
 	jobs := sync.OnceValue(func() owners { return findOwners(ctx, e.cl) })
 
 	causes := map[string][]Cause{}
@@ -237,8 +241,8 @@ func (e *explainer) causesOfGroups(
 		own := slices.DeleteFunc(slices.Clone(known), func(p *facts) bool {
 			return !behind[g.Group].Lookup(p.Topic, p.Partition)
 		})
-		found, held := groupCauses(g, own, advances[g.Group])
-		found = slices.Concat(streamsCauses(g, topics), found, eventTimeCauses(g))
+		found, held := groupCauses(growing.withoutHeld(g), own, advances[g.Group])
+		found = slices.Concat(streamsCauses(g, topics), found, eventTimeCauses(g), e.growthCauses(growing, own))
 		if len(found) > 0 && g.Lag > 0 && worst(found).State == Stuck && jobs().isPaused(g.Group) {
 			found = []Cause{jobs().pausedCause(g)}
 		}

@@ -39,7 +39,12 @@ func (e *explainer) shareGroup(ctx context.Context, g shares.Description, topics
 		rules.maxRun = queue.MaxRun(map[string]string{queue.KeyMaxRun: config.Value(queue.KeyMaxRun)})
 	}
 
-	found, held := shareCauses(g, deliveries, facts, rules, e.cl.Now())
+	growing := e.findGrowths(ctx)
+	open := g
+	open.Offsets = slices.DeleteFunc(slices.Clone(g.Offsets), func(o shares.Offset) bool { return growing.holds(o.Topic, o.Partition) })
+
+	found, held := shareCauses(open, deliveries, facts, rules, e.cl.Now())
+	found = append(found, e.growthCauses(growing, facts)...)
 	if k, isCopy := mirrorCause(ctx, e.cl, len(g.Members), facts); isCopy {
 		found = []Cause{k}
 	}

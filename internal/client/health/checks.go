@@ -67,6 +67,7 @@ var definitions = []Definition{
 	{Name: StuckGroups, Alerts: []string{
 		"KlammGroupStuck", "KlammGroupAbandoned", "KlammGroupNeverCommits", "KlammShareGroupStuck",
 	}},
+	{Name: HeldPartitions, Alerts: []string{"KlammPartitionsHeld"}},
 	{Name: DeadJobs, Alerts: []string{"KlammQueueHasDeadJobs"}},
 }
 

@@ -51,9 +51,9 @@ func growingCompacted(ctx context.Context, cl *client.Client, changes []Change) 
 	var unknown []string
 	for _, c := range changes {
 		switch {
-		case c.Grows && c.After != nil:
+		case c.Grows() && c.After != nil:
 			compacted[c.Topic] = c.After.hasPolicy("compact")
-		case c.Grows:
+		case c.Grows():
 			unknown = append(unknown, c.Topic)
 		}
 	}

@@ -19,9 +19,14 @@ type Change struct {
 	Topic string
 	// Before and After give its configuration. They are nil if that stays as it is.
 	Before, After Lookup
-	// Grows says that it gets more partitions, and Deletes that it is deleted.
-	Grows, Deletes bool
+	// From and To are its numbers of partitions. Both may be 0 if that stays as it is.
+	From, To int
+	// Deletes says that it is deleted.
+	Deletes bool
 }
+
+// Grows reports whether the topic gets more partitions.
+func (c Change) Grows() bool { return c.To > c.From }
 
 // Impact is what a Change would do.
 type Impact struct {
@@ -37,6 +42,8 @@ type Impact struct {
 	Harms bool `json:"-"`
 	// StrandsKeys says that a compacted topic with records gets more partitions.
 	StrandsKeys bool `json:"-"`
+	// Disorder says which order the topic loses with its new number of partitions, or is empty.
+	Disorder string `json:"-"`
 
 	deletes bool
 	// expiry says when the Expired records go.
@@ -56,6 +63,7 @@ func Of(ctx context.Context, cl *client.Client, jobs *Jobs, changes []Change) []
 	all := client.Map(changes, func(c Change) Impact { return c.impact(jobs) })
 	countExpired(ctx, cl, changes, all)
 	findHarm(ctx, cl, changes, all)
+	findDisorder(ctx, cl, changes, all)
 	return all
 }
 
@@ -64,7 +72,7 @@ func (c Change) impact(jobs *Jobs) Impact {
 
 	// A job depends on all settings of its own topics, but only on the records and partitions of the others. The settings
 	// of a service's topics are the operator's to choose.
-	if i.Loss == "" && !c.Grows {
+	if i.Loss == "" && !c.Grows() {
 		i.Jobs = slices.DeleteFunc(i.Jobs, func(u Use) bool { return u.Role != Owns || u.Kind == Service })
 	}
 	return i
@@ -122,7 +130,10 @@ func (i Impact) Warnings() (all []string) {
 		all = append(all, fmt.Sprintf("the change of topic %s deletes %s", i.Topic, i.LossText()))
 	}
 	if i.StrandsKeys {
-		all = append(all, fmt.Sprintf("topic %s is compacted, so more partitions lose %s", i.Topic, StrandedKeys))
+		all = append(all, fmt.Sprintf("topic %s is compacted, so more partitions lose %s; %s", i.Topic, StrandedKeys, ReplayAdvice(i.Topic)))
+	}
+	if i.Disorder != "" {
+		all = append(all, fmt.Sprintf("topic %s loses %s", i.Topic, i.Disorder))
 	}
 	return append(all, i.JobWarnings()...)
 }

@@ -24,6 +24,9 @@ import (
 type Options struct {
 	// DryRun only asks the cluster whether it would accept the changes. There is no such request for ACLs.
 	DryRun bool
+	// KeepOrder holds back the readers of new partitions, as klamm topic add-partitions does. It is not for copies, whose
+	// records keep the partitions that they have in the source.
+	KeepOrder bool
 	// Optional reports whether a configuration key may be left out if the cluster refuses it: a release of Kafka has keys
 	// that another one lacks. With nil, a refused key fails the change.
 	Optional func(key string) bool

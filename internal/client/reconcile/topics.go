@@ -7,6 +7,8 @@ import (
 
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/protocol/growth"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 // partitionsAtOnce is how many partitions one request creates. Kafka refuses a request that needs over 10,000 records.
@@ -127,6 +129,9 @@ func (a applier) grow(ctx context.Context, batch []*Result) {
 	req := kmsg.NewPtrCreatePartitionsRequest()
 	req.TimeoutMillis = a.timeoutMillis()
 	req.ValidateOnly = a.DryRun
+	if a.KeepOrder {
+		req.UnknownTags.Set(tagged.Growth, []byte(growth.KeepOrder))
+	}
 	for _, r := range batch {
 		t := kmsg.NewCreatePartitionsRequestTopic()
 		t.Topic = r.Name

@@ -23,6 +23,7 @@ import (
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/tiers"
 	"github.com/klamm/klamm/internal/kafka/mirrored"
+	"github.com/klamm/klamm/internal/protocol/growth"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 )
@@ -49,6 +50,8 @@ type Description struct {
 	Configs    []Setting   `json:"configs"` // keys that differ from the default
 	// DelayTopics deliver their records to this topic.
 	DelayTopics []string `json:"delay_topics,omitempty"`
+	// Growth is null unless new partitions show no records yet.
+	Growth *growth.Status `json:"growth"`
 	// Tiers is null if the topic is not tiered. Bytes counts only the leaders' disks.
 	Tiers *tiers.Topic `json:"tiered"`
 	// Compaction is null if the topic is not compacted.
@@ -177,6 +180,7 @@ func Describe(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail,
 	addDamage(ctx, cl, pages)
 	addTiers(ctx, cl, pages, configs)
 	addDelays(ctx, cl, pages, configs)
+	addGrowths(ctx, cl, pages)
 	return pages
 }
 

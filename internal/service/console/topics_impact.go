@@ -3,7 +3,9 @@ package console
 import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"strconv"
 
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/impact"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
@@ -21,14 +23,21 @@ func listTopicJobs(q *request) (any, error) {
 	return partialList{list{uses, len(uses)}, jobs.Notes()}, nil
 }
 
-// previewTopicChange says what a change would do. The query has delete, grow, or a key with its value or with reset.
+// previewTopicChange says what a change would do. The query has delete, grow with the new number of partitions, or a key
+// with its value or with reset.
 func previewTopicChange(q *request) (any, error) {
 	t, err := topics.FindOne(q.ctx, q.client, q.query.Get("name"))
 	if err != nil {
 		return nil, err
 	}
 
-	change := impact.Change{Topic: t.Topic, Deletes: q.query.Has("delete"), Grows: q.query.Has("grow")}
+	change := impact.Change{Topic: t.Topic, Deletes: q.query.Has("delete")}
+	if q.query.Has("grow") {
+		change.From = len(t.Partitions)
+		if change.To, err = strconv.Atoi(q.query.Get("grow")); err != nil {
+			return nil, failure.Invalid("grow must be the new number of partitions")
+		}
+	}
 	if q.query.Has("key") {
 		if change, err = planConfigChange(q, t); err != nil {
 			return nil, err
@@ -40,12 +49,18 @@ func previewTopicChange(q *request) (any, error) {
 
 	warnings := append([]string{}, found.JobWarnings()...)
 	if found.StrandsKeys {
-		warnings = append(warnings, "the topic is compacted, so it loses "+impact.StrandedKeys)
+		warnings = append(warnings, "the topic is compacted, so it loses "+impact.StrandedKeys+"; "+impact.ReplayAdvice(t.Topic))
 	}
-	if found.Loss != "" || change.Grows {
+	if found.Disorder != "" {
+		warnings = append(warnings, "the topic loses "+found.Disorder)
+	}
+	if change.Grows() {
+		warnings = append(warnings, impact.GrowthNote(q.ctx, q.client, change.From, change.To))
+	}
+	if found.Loss != "" || change.Grows() {
 		warnings = append(warnings, jobs.Notes()...)
 	}
-	return map[string]any{"loss": found.LossText(), "warnings": warnings}, nil
+	return map[string]any{"loss": found.LossText(), "harms": found.Harms, "warnings": warnings}, nil
 }
 
 func planConfigChange(q *request, t kadm.TopicDetail) (impact.Change, error) {

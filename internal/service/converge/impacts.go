@@ -37,7 +37,7 @@ func (p *planner) addImpacts(ctx context.Context) error {
 		default:
 			want := p.want.Topics[c.Name]
 			change := p.topicChange(c.Name, want.Configs)
-			change.Grows = want.Partitions > p.state.Topics[c.Name].Partitions
+			change.From, change.To = int(p.state.Topics[c.Name].Partitions), int(want.Partitions)
 			changes = append(changes, change)
 		}
 		planned = append(planned, c)
@@ -55,9 +55,14 @@ func (p *planner) addImpacts(ctx context.Context) error {
 		if i.StrandsKeys {
 			planned[n].Loss = strings.TrimPrefix(planned[n].Loss+"; "+impact.StrandedKeys, "; ")
 			planned[n].Confirm = planned[n].Name
+			p.Warnings = append(p.Warnings, "topic "+i.Topic+" is compacted; "+impact.ReplayAdvice(i.Topic))
+		}
+		if i.Disorder != "" {
+			planned[n].Loss = strings.TrimPrefix(planned[n].Loss+"; "+i.Disorder, "; ")
+			planned[n].Confirm = planned[n].Name
 		}
 		p.Warnings = append(p.Warnings, i.JobWarnings()...)
-		concernsJobs = concernsJobs || i.Loss != "" || changes[n].Grows
+		concernsJobs = concernsJobs || i.Loss != "" || changes[n].Grows()
 	}
 
 	if concernsJobs {

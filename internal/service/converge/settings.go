@@ -62,7 +62,7 @@ func isRemovable(kind reconcile.Kind, _, key string) bool {
 func (p *planner) addSettings(changes []reconcile.Change, describe func(reconcile.Change) *Change) {
 	p.addAll(client.Map(changes, describe), func(ctx context.Context) []error {
 		errs := make([]error, len(changes))
-		for i, result := range reconcile.Apply(ctx, p.Client, changes, reconcile.Options{}) {
+		for i, result := range reconcile.Apply(ctx, p.Client, changes, reconcile.Options{KeepOrder: true}) {
 			if result.Err != nil {
 				errs[i] = result.Failure("")
 			}
@@ -161,7 +161,7 @@ func (p *planner) validate(ctx context.Context, changes []reconcile.Change) {
 		return c
 	})
 
-	for _, r := range reconcile.Apply(ctx, p.Client, trials, reconcile.Options{DryRun: true}) {
+	for _, r := range reconcile.Apply(ctx, p.Client, trials, reconcile.Options{DryRun: true, KeepOrder: true}) {
 		if _, isChanging := p.newLimitsOf(r.Name); isChanging && errors.Is(r.Err, kerr.PolicyViolation) {
 			continue // checkNewLimits has applied those that count
 		}

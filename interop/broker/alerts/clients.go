@@ -176,6 +176,16 @@ func (c *cluster) stopWorker(ctx context.Context) (remedy, error) {
 	return c.running(work), err
 }
 
+// holdPartitions is a queue that grows while it has a job, and no worker yet.
+func (c *cluster) holdPartitions(ctx context.Context) (remedy, error) {
+	if err := c.do(ctx, "queue create refunds -p 1"); err != nil {
+		return nil, err
+	}
+
+	err := errors.Join(c.produce(ctx, "refunds", 1, 10), c.do(ctx, "topic add-partitions refunds --to 2"))
+	return c.running("queue work refunds -n 1 -- true"), err
+}
+
 func (c *cluster) failJob(ctx context.Context) (remedy, error) {
 	if err := c.do(ctx, "queue create payments -p 1 --attempts 2"); err != nil {
 		return nil, err

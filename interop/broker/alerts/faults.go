@@ -39,6 +39,7 @@ var faults = []fault{
 		alerts: []string{"KlammGroupAbandoned", "KlammGroupLagGrows"},
 	},
 	{name: "no-worker", gentle: true, cause: (*cluster).stopWorker, alerts: []string{"KlammShareGroupStuck"}},
+	{name: "held-partitions", gentle: true, cause: (*cluster).holdPartitions, alerts: []string{"KlammPartitionsHeld"}},
 	{name: "failing-job", gentle: true, cause: (*cluster).failJob, alerts: []string{"KlammQueueHasDeadJobs"}},
 	{
 		name: "lost-store", gentle: true, cause: (*cluster).loseStore,

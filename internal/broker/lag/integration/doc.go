@@ -1,3 +1,3 @@
-// Package integration has the tests of package lag that start a cluster. Beside the tests of that package's internals,
-// they would make Go compile the whole node again.
+// Package integration has the tests of the packages lag and grow that start a cluster. Beside the tests of those packages'
+// internals, they would make Go compile the whole node again.
 package integration

@@ -18,6 +18,8 @@ interface Use {
 export interface Impact {
   /** Which records it deletes, or ''. */
   loss: string;
+  /** Whether it costs records that the topic has, or their order. */
+  harms: boolean;
   warnings: string[];
 }
 

@@ -16,8 +16,8 @@ interface DialogProps {
 
 function PartitionsDialog({ topic, onClose }: DialogProps): ReactNode {
   const now = topic.partitions.length;
-  const [to, setTo] = useState(`${now + 1}`);
-  const { impact } = useImpact(topic.name, { grow: true });
+  const [to, setTo] = useState(`${2 * now}`);
+  const { impact, pending } = useImpact(topic.name, { grow: Number(to) || 0 });
   const run = async (): Promise<string> => {
     await post('/topic/partitions', { name: topic.name, to: Number(to) });
     return `Topic ${topic.name} has ${plural(Number(to), 'partition')}.`;
@@ -25,9 +25,9 @@ function PartitionsDialog({ topic, onClose }: DialogProps): ReactNode {
   return (
     <ActionDialog title={`Add partitions to ${topic.name}`} submit="Add partitions" run={run} onClose={onClose}
       command={klamm('topic add-partitions', [topic.name], { to: to || 'N' })}
-      loss="Most keys go to another partition afterwards, and their older records do not move. This cannot be undone.">
+      disabled={pending} confirm={impact?.harms ? topic.name : undefined} loss="Partitions cannot be removed again.">
       <Field label="Partitions in all" type="number" min={now + 1} max={1_000_000} required value={to} onChange={setTo}
-        hint={`It has ${plural(now, 'partition')} now.`} />
+        hint={`It has ${plural(now, 'partition')} now. A multiple of that keeps the order of keys.`} />
       <Notes notes={impact?.warnings} />
     </ActionDialog>
   );
