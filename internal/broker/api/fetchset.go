@@ -475,6 +475,9 @@ func (f *fetch) read(slot int32, p *fetchPart) {
 			err = p.err
 		}
 	}
+	if err == nil && !f.follower && f.version >= oldestBatchFetch && r.Data.HasEmpty() {
+		err = f.avoidEmptyBatches(p.partition, &r.ReadResult)
+	}
 	size := r.Data.Len()
 	if err == nil && size > 0 && f.version < oldestBatchFetch {
 		if r.bytes, err = f.older(p, r.Data.Bytes()); len(r.bytes) == 0 && err == nil {

@@ -90,7 +90,7 @@ func (p *Partition) readRemote(q *ReadQuery, b commitlog.Bounds, tier *metadata.
 		return err
 	}
 
-	// Some consumers stall on a response with only empty batches; see commitlog.Log.ReadRecords. With the usual size of a
+	// Some consumers stall on a response with only empty batches; see emptybatches.go in package api. With the usual size of a
 	// fetch, each step passes over ten thousand of them.
 	next := *q
 	next.Offset, next.FetchedEpoch = out.Data.NextOffset(), -1

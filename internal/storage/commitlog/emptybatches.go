@@ -2,86 +2,10 @@ package commitlog
 
 import "github.com/klamm/klamm/internal/protocol/record"
 
-// Erasure and compaction leave batches without records, which followers need and consumers do not. Some clients take their next
-// offset only from records, and so repeat a fetch for ever if its answer has only such batches (sarama#2053, kafkajs#562).
-// kafka-go, up to at least 0.4.51, panics at two of them in a row.
+// Erasure and compaction leave batches without records. These methods let Fetch keep them from consumers.
 
-const (
-	// emptyStep is how much is read at a time to get past empty batches, and maxEmptySteps how often. That is enough for two
-	// million of them in a row.
-	emptyStep     = 1 << 20
-	maxEmptySteps = 128
-)
-
-// ReadRecords is Read for a consumer. The result has no two empty batches in a row. If it would have only empty ones, it begins
-// with the next batch that has records instead. If there is none below limit, it has the last batch, which tells the offset to
-// go on from.
-func (l *Log) ReadRecords(s *Slice, offset, limit int64, max int, minOne bool, mode ReadMode) error {
-	err := l.Read(s, offset, limit, max, minOne, mode)
-	if err != nil || !s.mayHaveEmpty() {
-		return err
-	}
-
-	from, err := l.skipEmpty(s, offset, limit, mode)
-	if err != nil {
-		return err
-	}
-
-	// A file range cannot leave anything out.
-	most := max
-	if mode.form() != ReadBytes {
-		most = min(max, filteredBytes)
-	}
-	if err := l.Read(s, from, limit, most, true, ReadBytes.As(mode.class())); err != nil {
-		return err
-	}
-
-	if s.n > max && !minOne { // the consumer has to ask again from where it is
-		s.Release()
-		s.first, s.next = offset, offset
-	}
-	s.DropEmptyRuns()
-	return nil
-}
-
-// skipEmpty returns the offset of the first batch from offset on that has records, or else of the last one. It reads into s.
-func (l *Log) skipEmpty(s *Slice, offset, limit int64, mode ReadMode) (int64, error) {
-	if b, found := firstWithRecords(s.b); found {
-		return max(offset, b.BaseOffset()), nil
-	}
-
-	for next, steps := offset, 0; next < limit && steps < maxEmptySteps; next, steps = s.next, steps+1 {
-		err := l.Read(s, next, limit, emptyStep, true, ReadBytes.As(mode.class()))
-		if err != nil || s.n == 0 {
-			return offset, err
-		}
-
-		b, found := firstWithRecords(s.b)
-		offset = max(offset, b.BaseOffset())
-		if found {
-			break
-		}
-	}
-	return offset, nil
-}
-
-// firstWithRecords returns the first of some complete batches that has records, or else the last one and false.
-func firstWithRecords(batches []byte) (b record.Batch, found bool) {
-	for len(batches) > 0 && !found {
-		b = record.Batch(batches)
-		batches, found = batches[b.Size():], b.Count() > 0
-	}
-	return b, found
-}
-
-// OnlyEmptyBatches reports whether a slice in memory has batches, and none of them has a record.
-func (s *Slice) OnlyEmptyBatches() bool {
-	_, found := firstWithRecords(s.b)
-	return len(s.b) > 0 && !found
-}
-
-// mayHaveEmpty reports whether a slice may have a batch without records.
-func (s *Slice) mayHaveEmpty() bool {
+// HasEmpty reports whether the slice has a batch without records.
+func (s *Slice) HasEmpty() bool {
 	for b := record.Batch(s.b); len(b) > 0; b = b[b.Size():] {
 		if b.Count() == 0 {
 			return true
@@ -90,7 +14,28 @@ func (s *Slice) mayHaveEmpty() bool {
 	return s.emptyInRange
 }
 
-// DropEmptyRuns leaves of each run of empty batches only the last, as ReadRecords does. The slice is in memory.
+// FirstWithRecords returns the base offset of the first batch that has records, or else that of the last batch and false.
+// It finds nothing in a file range.
+func (s *Slice) FirstWithRecords() (offset int64, found bool) {
+	for b := record.Batch(s.b); len(b) > 0 && !found; b = b[b.Size():] {
+		offset, found = b.BaseOffset(), b.Count() > 0
+	}
+	return offset, found
+}
+
+// OnlyEmptyBatches reports whether a slice in memory has batches, and none of them has a record.
+func (s *Slice) OnlyEmptyBatches() bool {
+	_, found := s.FirstWithRecords()
+	return len(s.b) > 0 && !found
+}
+
+// Clear makes it the result of a read that has found nothing before offset next.
+func (s *Slice) Clear(next int64) {
+	s.Release()
+	s.first, s.next = next, next
+}
+
+// DropEmptyRuns leaves of each run of empty batches only the last. The slice is in memory.
 func (s *Slice) DropEmptyRuns() {
 	var out *buffer
 	n, copied := 0, 0

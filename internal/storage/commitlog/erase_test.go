@@ -473,42 +473,7 @@ func TestEraseDeletedRemovesAPartitionThatHasMovedAway(t *testing.T) {
 	m.wantGone(0, 8)
 }
 
-func TestAConsumerGetsARecordOrTheLastBatch(t *testing.T) {
-	m := newMarkedLog(t, DirOptions{}, func(o *Options) { o.SegmentBytes = 64 << 10 })
-	m.add(1500)
-	erased := offsetsExcept(3, 4500, 4000)
-	m.SetErased(setOf(erased...))
-
-	check := func() {
-		var s Slice
-		defer s.Release()
-
-		for _, mode := range []ReadMode{ReadBytes, ReadSmallRanges} {
-			must(t, m.ReadRecords(&s, 3, 4500, 32<<10, true, mode))
-			if got := offsetsIn(t, bytesOf(t, &s)); !slices.Equal(got, []int64{4000}) {
-				t.Errorf("after the empty batches, mode %d returns %v", mode, got)
-			}
-
-			must(t, m.ReadRecords(&s, 4002, 4500, 100, true, mode))
-			if s.Len() != record.HeaderSize || s.NextOffset() != 4500 {
-				t.Errorf("at the end, mode %d returns %d bytes up to offset %d", mode, s.Len(), s.NextOffset())
-			}
-
-			must(t, m.ReadRecords(&s, 3, 4500, 70, false, mode))
-			if s.Len() != 0 || s.NextOffset() != 3 {
-				t.Errorf("without room for the record, mode %d returns %d bytes up to offset %d", mode, s.Len(), s.NextOffset())
-			}
-		}
-	}
-	check()
-
-	_, err := m.Erase(t.Context())
-	must(t, err)
-	m.SetErased(erasure.Set{})
-	check()
-}
-
-func TestAConsumerNeverGetsTwoEmptyBatchesInARow(t *testing.T) {
+func TestEveryFormOfSliceKnowsOfItsEmptyBatchesAndCanDropThem(t *testing.T) {
 	leader, follower := newMarkedLog(t, DirOptions{}, nil), newMarkedLog(t, DirOptions{}, func(o *Options) { o.SegmentBytes = 1 << 20 })
 	leader.padding = 250
 	leader.add(100)
@@ -522,7 +487,11 @@ func TestAConsumerNeverGetsTwoEmptyBatchesInARow(t *testing.T) {
 		for _, mode := range []ReadMode{ReadBytes, ReadSmallRanges} {
 			var got []int64
 			for offset := int64(0); offset < 300; offset = s.NextOffset() {
-				must(t, m.ReadRecords(&s, offset, 300, 1<<20, true, mode))
+				must(t, m.Read(&s, offset, 300, 1<<20, true, mode))
+				if s.HasEmpty() {
+					must(t, m.Read(&s, offset, 300, 1<<20, true, ReadBytes))
+					s.DropEmptyRuns()
+				}
 				got = append(got, offsetsIn(t, bytesOf(t, &s))...)
 
 				empty := false

@@ -92,7 +92,7 @@ func (ss *segmentStore) publish(s *segment, pieces [][]byte, now, end int64) {
 			b := record.Batch(p)
 			n := b.Size()
 			s.note(pos, b.BaseOffset(), b.MaxTimestamp(), interval)
-			if b.Count() == 0 { // fresh bytes are sent unseen, and Log.ReadRecords has to know of empty batches
+			if b.Count() == 0 { // fresh bytes are sent unseen, and Slice.HasEmpty has to know of empty batches
 				s.fresh = freshBytes{}
 			}
 			pos += int64(n)

@@ -1,0 +1,84 @@
+package api
+
+import (
+	"github.com/klamm/klamm/internal/broker/replica"
+)
+
+// Erasure and compaction leave batches without records. Followers need them, but several clients fail on them:
+//
+//   - Older releases of sarama and kafkajs take their next offset only from records, and repeat a fetch for ever if its answer has
+//     none (sarama#2053, kafkajs#562).
+//   - kafka-go, up to at least 0.4.51, panics at two empty batches in a row. If an answer has a single one and nothing else, it
+//     goes back to offset 1, and delivers the partition again.
+//
+// So a consumer gets no two in a row, and an answer has only an empty one if no record follows. That one lets a consumer
+// reach the end of the partition, which Kafka Streams and Connect wait for.
+
+const (
+	// oldestEmptyFetch is the first version of Fetch whose answer may consist of an empty batch. kafka-go uses earlier ones. Their
+	// consumers wait before the empty batches at the end, until a record follows.
+	oldestEmptyFetch = 11
+
+	// emptyStep is how much is read at a time where batches are empty, and maxEmptySteps how often. That is enough for two
+	// million of them in a row.
+	emptyStep     = 1 << 20
+	maxEmptySteps = 128
+)
+
+// avoidEmptyBatches changes what the fetch's query has read for a consumer, and may have empty batches, by the rules above.
+func (f *fetch) avoidEmptyBatches(p *replica.Partition, out *replica.ReadResult) error {
+	data := &out.Data
+	if _, found := data.FirstWithRecords(); found {
+		data.DropEmptyRuns()
+		return nil
+	}
+
+	// A file range cannot leave anything out. The first read has checked the consumer's epoch, which belongs to its own offset.
+	q := f.query
+	q.FileRanges, q.FetchedEpoch = false, -1
+	q.MaxBytes = min(q.MaxBytes, emptyStep)
+
+	from, atEnd, err := skipEmptyBatches(p, q, out)
+	if err != nil || out.Loading {
+		return err
+	}
+
+	data.Release()
+	q.Offset = from
+	if err := p.Read(&q, out); err != nil {
+		return err
+	}
+
+	switch _, found := data.FirstWithRecords(); {
+	case data.Len() == 0: // the batch does not fit, and the consumer has to ask again from where it is
+		data.Clear(f.query.Offset)
+	case !found && atEnd && f.version < oldestEmptyFetch:
+		data.Clear(data.NextOffset())
+		out.Aborted = nil
+	default:
+		data.DropEmptyRuns()
+	}
+	return nil
+}
+
+// skipEmptyBatches returns where the first batch with records begins, from the query's offset on. Without one, it returns the
+// last batch that it has read, and reports whether none follows. It reads into out.
+func skipEmptyBatches(p *replica.Partition, q replica.ReadQuery, out *replica.ReadResult) (from int64, atEnd bool, err error) {
+	from = q.Offset
+	q.MaxBytes, q.MinOne = emptyStep, true
+
+	for range maxEmptySteps {
+		out.Data.Release() // a read at the end leaves it as it is
+		if err := p.Read(&q, out); err != nil || out.Data.Len() == 0 {
+			return from, true, err
+		}
+
+		offset, found := out.Data.FirstWithRecords()
+		from = max(from, offset)
+		if found {
+			break
+		}
+		q.Offset = out.Data.NextOffset()
+	}
+	return from, false, nil
+}
