@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/erasure"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog/layout"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
@@ -191,7 +192,7 @@ func (l *Log) eraseLeftovers(set *erasure.Set) error {
 
 	// Other temporary files are summaries, which have no records and may be in use.
 	names := slices.DeleteFunc(have.rubbish, func(name string) bool {
-		return !strings.HasSuffix(name, ".log.tmp") && !strings.HasSuffix(name, ".deleted")
+		return !strings.HasSuffix(name, ".log.tmp") && !strings.HasSuffix(name, ".deleted") && !strings.HasSuffix(name, layout.KeysExtension)
 	})
 	names = append(names, have.kept...)
 	for _, f := range have.replaced {

@@ -94,6 +94,8 @@ func (p partitionDir) contents() (c contents, err error) {
 			reaching = append(reaching, f.SegmentID)
 		}
 	}
+
+	c.rubbish = append(c.rubbish, strayKeyFiles(list, c.segments)...)
 	return c, nil
 }
 

@@ -632,6 +632,9 @@ func (r *recovery) putAside(file segmentFile, later []segmentFile, bad error) er
 			return r.dir.d.fail(fmt.Errorf("fsync %s: %w", name, err))
 		}
 	}
+	if err := r.dir.removeKeyFiles(append([]segmentFile{file}, later...)); err != nil {
+		return err
+	}
 	for _, f := range later {
 		if err := r.dir.d.fs.Rename(r.dir.path(f.LogName()), r.dir.path(f.LogName()+aside(0, "behind"))); err != nil {
 			return err

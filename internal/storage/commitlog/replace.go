@@ -102,6 +102,7 @@ func (l *Log) truncate(to int64, producers producersAt) error {
 			_ = h.f.Truncate(pos)
 			h.release()
 		}
+		l.store.dropKeys(s)
 		l.summarizer.summarizeLast(s)
 	}
 	if end >= l.store.start {

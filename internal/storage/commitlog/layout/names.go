@@ -20,6 +20,8 @@ const (
 	SummaryExtension = ".summary"
 	// PendingExtension is added to that until the segment is durable. Every release removes such files after a crash.
 	PendingExtension = ".tmp"
+	// KeysExtension ends the name of a segment's key index.
+	KeysExtension = ".keys"
 )
 
 // SegmentID names a segment's file, which replaces everything that older generations have from offset Base up to Until.
@@ -51,9 +53,12 @@ func (id SegmentID) IndexName() string { return id.name(".index") }
 // SummaryName returns the name of the published summary.
 func (id SegmentID) SummaryName() string { return id.name(SummaryExtension) }
 
+// KeysName returns the name of the key index.
+func (id SegmentID) KeysName() string { return id.name(KeysExtension) }
+
 // CacheNames returns the names of the files that go with the segment's.
 func (id SegmentID) CacheNames() []string {
-	return []string{id.IndexName(), id.SummaryName(), id.SummaryName() + PendingExtension}
+	return []string{id.IndexName(), id.SummaryName(), id.SummaryName() + PendingExtension, id.KeysName()}
 }
 
 // Replaces reports whether the file replaces an older one.
