@@ -109,6 +109,7 @@ func newHandlers(
 		Services: e.host.Services, Teams: &data.teams.meters, TeamListeners: teamListeners(cfg),
 		Groups: data.groups, Transactions: data.transactions, Shares: data.shares, Router: data.router, Send: data.brokers.send,
 		Lag: data.lag, Cuts: data.cuts, Growths: data.growths, ErasureProblem: data.eraser.Problem,
+		KeyIndexes: data.keyIndexes,
 
 		Controller: control.link, Quorum: control.balancer, MetadataLog: control.quorum, Feed: control.feed,
 		Meet: discovery.Meet, Raft: control.receive,

@@ -28,6 +28,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/keyindex"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
@@ -40,6 +41,7 @@ type dataPlane struct {
 	brokers      *brokerClient
 	replicas     *replica.Set
 	cleaner      *commitlog.Cleaner
+	keyIndexes   *keyindex.Set
 	saturation   *saturationMonitor
 	tiers        *tier.Engine
 	router       *coordinator.Router
@@ -106,6 +108,7 @@ func newDataPlane(e environment, dirs []*commitlog.Dir, peers *peer.Client, epoc
 		Logger: e.loggers.Logger("telemetry"), Registerer: e.reg,
 	})
 	p.saturation = newSaturationMonitor(dirs)
+	p.keyIndexes = newKeyIndexes(e, p)
 	p.backup = newBackup(e, p)
 	p.points = newRestorePoints(e, p, epoch)
 	p.cuts = newCuts(e, p, epoch)

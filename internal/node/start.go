@@ -147,6 +147,7 @@ func (n *instance) registerBroker(ctx context.Context) error {
 	n.stages.Start("tiered storage", n.data.tiers.Run)
 	n.stages.Start("erasures", n.data.eraser.Run)
 	n.stages.Start("log cleaner", n.data.cleaner.Run)
+	n.stages.Start("key indexes", n.data.keyIndexes.Run)
 	n.stages.Start("heartbeat", n.broker.SendHeartbeats)
 	n.stages.Start("teams", func(ctx context.Context) error { return n.data.teams.run(ctx, n.control.link) })
 	n.stages.Start("saturation of disks", n.data.saturation.run)

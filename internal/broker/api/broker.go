@@ -29,6 +29,7 @@ import (
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/team"
 	"github.com/klamm/klamm/internal/storage/commitlog"
+	"github.com/klamm/klamm/internal/storage/keyindex"
 )
 
 // Deps is what the APIs are built on. Every field must be set, except Authorizer, where nil means auth.Open, and those
@@ -70,6 +71,8 @@ type Deps struct {
 	Lag *lag.Surveyor
 	// Growths keeps the order of keys while topics get more partitions. It may be nil, and needs Lag otherwise.
 	Growths *grow.Engine
+	// KeyIndexes find records by their keys. It may be nil.
+	KeyIndexes *keyindex.Set
 	// Send makes a request to another broker.
 	Send      func(ctx context.Context, node int32, q wire.Message) (wire.Message, error)
 	Codecs    *record.Codecs
@@ -201,6 +204,7 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 	store := &storeAPI{permissions: p, failures: f, store: d.Store, ignored: d.StoreIgnored, points: d.Points, nodeID: d.NodeID}
 	all.partitions.lag = &lagAPI{permissions: p, surveyor: d.Lag}
 	all.partitions.erasures = &erasureAPI{permissions: p, failures: f, controller: cc, problem: d.ErasureProblem}
+	all.partitions.lookup = &lookupAPI{partitionAPIs: all.partitions, indexes: d.KeyIndexes, throttles: t}
 	all.groups.lag = all.partitions.lag
 	growths := growthAPI{permissions: p, engine: d.Growths, surveyor: d.Lag, delivery: d.Delivery}
 	all.produce.growths, all.partitions.growths = growths, growths

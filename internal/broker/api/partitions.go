@@ -36,6 +36,7 @@ type partitionAPIs struct {
 	lag      *lagAPI
 	erasures *erasureAPI
 	growths  growthAPI
+	lookup   *lookupAPI
 }
 
 // flushTimeout is how long a reader waits for the disk to have what producers with
@@ -65,6 +66,9 @@ func (api *partitionAPIs) listOffsets(ctx context.Context, c *rpc.Call, q *wire.
 	}
 	if query, asked := q.Tags.Field(tagged.Growth); asked && api.growths.engine != nil && api.isNode(c) {
 		return api.growths.answer(ctx, query, r)
+	}
+	if query, asked := q.Tags.Field(tagged.Lookup); asked && api.lookup.indexes != nil {
+		return api.lookup.answer(ctx, c, query, r)
 	}
 
 	w, cancel := newWaits(ctx)

@@ -121,7 +121,7 @@ func (d *domains) rows(errors *errorCounts) []row {
 		{rpc.API{Key: keyProduce, Name: "Produce", Max: 13, Run: d.produce.produce},
 			[]access{topic(auth.Write), topic(auth.Alter), transaction(auth.Write)}},
 		{rpc.API{Key: keyFetch, Name: "Fetch", Max: 18, LongPoll: true, Fits: true, Handle: d.fetch.fetch}, []access{topic(auth.Read), cluster(auth.ClusterAction)}},
-		api(keyListOffsets, 11, await(d.partitions.listOffsets), topic(auth.Describe), cluster(auth.ClusterAction)),
+		api(keyListOffsets, 11, await(d.partitions.listOffsets), topic(auth.Describe), topic(auth.Read), cluster(auth.ClusterAction)),
 		api(keyMetadata, 13, await(d.metadata.metadata), topic(auth.Describe), topic(auth.Create), cluster(auth.Create), cluster(auth.Describe)),
 		api(keyOffsetCommit, 10, handler{call: d.groups.offsetCommit}, group(auth.Read), topic(auth.Read)),
 		api(keyOffsetFetch, 10, await(d.groups.offsetFetch), group(auth.Describe), topic(auth.Describe)),

@@ -31,6 +31,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/storage/keyindex"
 )
 
 // checks is an authorizer that notes what it is asked. It allows what refuses does not name.
@@ -209,6 +210,7 @@ func TestTheTableNamesEveryCheckThatHandlersMake(t *testing.T) {
 		keyStreamsGroupDescribe: &wire.StreamsGroupDescribeRequest{GroupIds: []string{"streams"}},
 	}
 
+	c.KeyIndexes = keyindex.New(keyindex.Options{Codecs: b.codecs, Registerer: prometheus.NewRegistry()})
 	c.ControllerListeners = []string{"CONTROLLER"}
 	listener := ""
 	call := func(row *row, version int16, q wire.Message) {
@@ -259,6 +261,9 @@ func TestTheTableNamesEveryCheckThatHandlersMake(t *testing.T) {
 			call(&row, 9, &wire.ProduceRequest{Acks: 1, TopicData: []wire.ProduceRequestTopicProduceData{
 				{Name: "t", PartitionData: []wire.ProduceRequestPartitionProduceData{{Tags: tags}}},
 			}})
+		}
+		if row.Key == keyListOffsets {
+			call(&row, row.Max, &wire.ListOffsetsRequest{Tags: wire.OneTag(tagged.Lookup, []byte(`{"topic":"t","partitions":[{}]}`))})
 		}
 		if row.Key == keyShareGroupDescribe {
 			call(&row, row.Max, &wire.ShareGroupDescribeRequest{

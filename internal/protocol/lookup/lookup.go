@@ -5,8 +5,18 @@
 // A leader searches backwards, and stops when its budget is spent. The client then asks again for the rest.
 package lookup
 
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+)
+
 // MaxPartitions is how many partitions a query may have.
 const MaxPartitions = 256
+
+// maxCommas is more than a client's query of tagged.MaxQueryBytes has, in which a form takes at least 13 bytes.
+const maxCommas = 90_000
 
 // FromEnd is the Before of a search that begins at the end of the partition.
 const FromEnd = -1
@@ -20,6 +30,29 @@ type Query struct {
 	// has the last committed record of each key in the offsets that were searched.
 	All        bool    `json:"all,omitempty"`
 	Partitions []Range `json:"partitions"`
+}
+
+// ParseQuery decodes a query of at most tagged.MaxQueryBytes, and checks its limits.
+func ParseQuery(encoded []byte) (*Query, error) {
+	// Each element of a list takes far more memory than its two or three bytes.
+	if n := bytes.Count(encoded, []byte(",")); n > maxCommas {
+		return nil, fmt.Errorf("it has %d elements, and the limit is %d", n, maxCommas)
+	}
+
+	q := &Query{}
+	if err := json.Unmarshal(encoded, q); err != nil {
+		return nil, errors.New("it is not the expected JSON") // the decoder's error can quote a key
+	}
+	if len(q.Partitions) > MaxPartitions {
+		return nil, fmt.Errorf("it has %d partitions, and the limit is %d", len(q.Partitions), MaxPartitions)
+	}
+
+	for _, r := range q.Partitions {
+		if r.From < 0 || r.Before < FromEnd {
+			return nil, fmt.Errorf("partition %d has a negative offset", r.Partition)
+		}
+	}
+	return q, nil
 }
 
 // Form is one way in which a key may have been written.
