@@ -7,8 +7,10 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/apptest"
@@ -206,4 +208,75 @@ func TestTypedKeysFindTheirRecords(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+}
+
+func TestLatestEqualsAFullScanWhateverItsMemory(t *testing.T) {
+	const seed = 2
+	cl, all := keyedTopic(t, rand.New(rand.NewPCG(seed, 0)))
+
+	last := map[string]*kgo.Record{}
+	for _, w := range all {
+		if w.outcome == records.Committed {
+			last[fmt.Sprint(w.Partition, w.Key)] = w.Record
+		}
+	}
+	maps.DeleteFunc(last, func(_ string, r *kgo.Record) bool { return r.Value == nil })
+	want := slices.Sorted(slices.Values(client.Map(slices.Collect(maps.Values(last)), describeRecord)))
+
+	for _, maxKeys := range []int{0, 60} {
+		var got []string
+		must(0, keys.Latest(t.Context(), cl, "t", keys.LatestOptions{MaxKeys: maxKeys}, func(r *kgo.Record) error {
+			got = append(got, describeRecord(r))
+			return nil
+		}))
+
+		if slices.Sort(got); !slices.Equal(got, want) {
+			t.Errorf("with %d keys in memory, it gives %d records that differ from the %d last ones", maxKeys, len(got), len(want))
+		}
+	}
+}
+
+// A trim stands in for compaction here, because a test can time it.
+func TestAKeyWhoseRecordIsReplacedDuringAReadIsNotMissed(t *testing.T) {
+	cl := testclient.Connect(t, apptest.Broker(t))
+
+	// replacer returns a function that writes the key again, and removes its old record, the first time that it is called.
+	replacer := func(topic string) func() {
+		must(cl.Admin.CreateTopic(t.Context(), 1, 1, nil, topic))
+		must(0, cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Key: []byte("k"), Value: []byte("old")}).FirstErr())
+
+		return sync.OnceFunc(func() {
+			must(0, cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Key: []byte("k"), Value: []byte("new")}).FirstErr())
+
+			var start kadm.Offsets
+			start.AddOffset(topic, 0, 1, -1)
+			must(0, must(cl.Admin.DeleteRecords(t.Context(), start)).Error())
+		})
+	}
+
+	t.Run("by a scan", func(t *testing.T) {
+		replace := replacer("scanned")
+		asked := []keys.Key{keys.Exactly([]byte("k")), keys.Exactly(make([]byte, tagged.MaxQueryBytes))}
+
+		got := must(keys.Last(t.Context(), cl, "scanned", asked, keys.Options{Progress: func(_, _ int64) { replace() }}))
+		if len(got[0].Records) != 1 || string(got[0].Records[0].Value) != "new" {
+			t.Errorf("got %v", got[0].Records)
+		}
+	})
+
+	t.Run("by Latest", func(t *testing.T) {
+		replace := replacer("listed")
+
+		var got []string
+		o := keys.LatestOptions{}
+		o.Progress = func(_, _ int64) { replace() }
+		must(0, keys.Latest(t.Context(), cl, "listed", o, func(r *kgo.Record) error {
+			got = append(got, string(r.Value))
+			return nil
+		}))
+
+		if !slices.Equal(got, []string{"new"}) {
+			t.Errorf("got %q", got)
+		}
+	})
 }

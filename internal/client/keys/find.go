@@ -27,6 +27,9 @@ func Exactly(key []byte) Key { return Key{Text: string(key), Forms: []lookup.For
 type Options struct {
 	// Partitions limits the search to some partitions. None means all.
 	Partitions []int32
+	// Spans replace Partitions, and limit the search to some offsets, with one span for each partition. Like a read of the
+	// spans, Last then misses a key if compaction replaces its record by a later one.
+	Spans []records.Span
 	// NoSecrets ends the search with the failure of records.RefuseSecrets if that refuses a record of the keys.
 	NoSecrets bool
 	// Progress gets how many offsets have been searched, and how many there are. It is not called for a search that the

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/protocol/lookup"
 )
 
@@ -50,6 +51,14 @@ type partition struct {
 func newPartition(index int32) *partition {
 	p := &partition{index: index}
 	p.beginPass(0)
+	return p
+}
+
+// partitionWithin returns a partition whose only pass searches a span.
+func partitionWithin(span records.Span) *partition {
+	p := newPartition(span.Partition)
+	p.start, p.from = span.Start, span.Start
+	p.before, p.end = span.End, span.End
 	return p
 }
 

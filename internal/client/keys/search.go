@@ -142,6 +142,11 @@ func (s *search) findLeaders(ctx context.Context) error {
 
 // choosePartitions sets the partitions to search in a topic that has count of them.
 func (s *search) choosePartitions(count int) error {
+	if s.o.Spans != nil {
+		s.partitions = client.Map(s.o.Spans, partitionWithin)
+		return nil
+	}
+
 	for _, index := range s.o.Partitions {
 		if index < 0 || int(index) >= count {
 			return failure.MissingPartition(s.topic, index, count)
@@ -202,7 +207,7 @@ func (s *search) advance(p *partition, reached int64) {
 		return
 	}
 
-	if s.each == nil && p.mayBeOvertaken() {
+	if s.each == nil && s.o.Spans == nil && p.mayBeOvertaken() {
 		p.beginPass(p.end)
 	} else {
 		p.step = done
