@@ -31,6 +31,7 @@ const (
 	ExitTimeout   = 5
 	ExitUnhealthy = 6 // the command found a problem in what it examined
 	ExitPartly    = 7 // the command succeeded for some of its arguments only
+	ExitNoValue   = 8 // a key is missing or deleted
 )
 
 // App is one run of the program. In, Out, Err and Env must be set; the other fields are optional. Data goes to Out,

@@ -44,6 +44,7 @@ func Consume(a *app.App) *cobra.Command {
   klamm consume orders -o start -n 10 -f '%p %o %k %v\n'
   klamm consume orders -o @-1h:now -f json
   klamm consume orders -o start --decode         # Avro, Protobuf and JSON Schema records as JSON
+  klamm consume customers --latest -f csv        # the current rows, without their history
   klamm consume orders -g billing -o start       # as a group, which remembers its position
   klamm consume orders --share packing           # as one of several workers, each with other records
   klamm consume 'orders-.*' --regex -o -5 -p 0,1`,
@@ -58,6 +59,7 @@ func Consume(a *app.App) *cobra.Command {
 	f.StringVar(&o.share, "share", "", "consume as a member of this share group, and acknowledge what is printed")
 	_ = c.RegisterFlagCompletionFunc("share", a.CompleteGroups())
 	follow := f.Bool("follow", false, "wait for new records after the end of the range")
+	f.BoolVar(&o.latest, "latest", false, "print only the last record of each key that is not deleted, and stop")
 	o.flags(c)
 	form := NewFormFlags(c, `%v\n`)
 	c.ValidArgsFunction = a.CompleteTopics()
@@ -81,13 +83,16 @@ func Consume(a *app.App) *cobra.Command {
 		if o.share != "" && (o.group != "" || *from != "" || o.regex || o.Allowed || len(o.Partitions) > 0) {
 			return app.Usage(c, "--share cannot be combined with -g, -o, -p, --regex or --skip-unreadable; klamm share seek moves a share group")
 		}
+		if o.latest && (o.group != "" || o.share != "" || *follow || o.Allowed) {
+			return app.Usage(c, "--latest cannot be combined with -g, --share, --follow or --skip-unreadable")
+		}
 		if f.Changed("num") && o.count == 0 {
 			return nil
 		}
 		if *follow {
 			o.span.To = nil
 		}
-		if *from == "" && o.group == "" && o.share == "" && o.count == 0 && a.Pretty() {
+		if *from == "" && o.group == "" && o.share == "" && o.count == 0 && !o.latest && a.Pretty() {
 			a.Say("waiting for new records; press Ctrl-C to stop, or use -o start to see existing ones")
 		}
 		return o.run(c, form, topics)
@@ -143,6 +148,7 @@ type consuming struct {
 	share   string // a share group
 	regex   bool
 	offsets bool
+	latest  bool
 
 	decoding *Decoding
 }
@@ -198,9 +204,7 @@ func (o *consuming) run(c *cobra.Command, flags *FormFlags, topics []string) err
 	if err := o.decoding.Start(ctx, c, sink); err != nil {
 		return err
 	}
-	if o.decoding.decode == nil && a.Pretty() && a.Talking() {
-		sink.hint = func() { a.Say("these values seem to have a schema; --decode shows them as JSON") }
-	}
+	o.decoding.hintAtSchemas(sink)
 	if o.offsets {
 		sink.prefix = func(b []byte, r *kgo.Record) []byte {
 			if o.regex || len(topics) > 1 {
@@ -227,6 +231,8 @@ func (o *consuming) run(c *cobra.Command, flags *FormFlags, topics []string) err
 	switch {
 	case app.ClosedPipe(err):
 		return nil
+	case o.latest && err != nil && ctx.Err() != nil:
+		return err
 	case late && (err == nil || failure.From(err).Code == failure.CodeTimeout):
 		f := &failure.Error{Code: failure.CodeTimeout, What: fmt.Sprintf("only %d of %s arrived within %s", sink.Records, humanize.Count(o.count, "record"), a.Timeout())}
 		if why := (*failure.Error)(nil); errors.As(err, &why) {
@@ -277,10 +283,14 @@ func (o *consuming) alone(ctx context.Context, c *cobra.Command, topics []string
 			return failure.Wrap(err, "could not list the topics")
 		}
 		topics = slices.DeleteFunc(found.Names(), func(t string) bool { return !match(t) })
-		if len(topics) == 0 && o.span.To != nil {
+		if len(topics) == 0 && (o.span.To != nil || o.latest) {
 			return failure.NotFound("topic", "matching "+strings.Join(named, ", "), "klamm topic list")
 		}
 	}
+	if o.latest {
+		return o.printLatest(ctx, c, cl, topics, committed, sink)
+	}
+
 	opts := records.ReadOptions{Committed: committed, Limit: o.count, Idle: sink.Flush, Note: a.Say, Skips: &o.Skips}
 	opts.NoSecrets = !o.ShowSecrets
 	opts.SkipDeleted = true // as Kafka's consumers do; Note says so

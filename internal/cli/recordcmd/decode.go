@@ -82,6 +82,13 @@ func (d *Decoding) Start(ctx context.Context, c *cobra.Command, sink *Sink) erro
 	return nil
 }
 
+// hintAtSchemas makes sink tell a person about --decode, if the values seem to need it.
+func (d *Decoding) hintAtSchemas(sink *Sink) {
+	if a := d.app; d.decode == nil && a.Pretty() && a.Talking() {
+		sink.hint = func() { a.Say("these values seem to have a schema; --decode shows them as JSON") }
+	}
+}
+
 // isFormat reports whether a value of --key or --value names a format of package decode.
 func isFormat(name string) bool {
 	return slices.Contains(decode.Names(), name) || strings.HasPrefix(name, decode.ProtobufPrefix)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/bulk"
+	"github.com/klamm/klamm/internal/cli/recordcmd"
 )
 
 // Noun returns klamm topic.
@@ -18,6 +19,7 @@ func Noun(a *app.App) *cobra.Command {
 		list(a), describe(a), create(a), alter(a), config(a), clone(a), remove(a), restore(a), purge(a), addPartitions(a),
 		openPartitions(a), trim(a), empty(a), erase(a), listErasures(a),
 		pending(a))
+	n.AddCommand(recordcmd.Get(a))
 	n.AddCommand(bulk.Commands(a)...)
 	return n
 }
