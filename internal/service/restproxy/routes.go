@@ -30,6 +30,7 @@ func handlers() map[string]handler {
 		"GET " + topic + "/partitions":                     withClient(listPartitions),
 		"GET " + topic + "/partitions/{partition}":         withClient(describePartition),
 		"GET " + topic + "/partitions/{partition}/offsets": withClient(describeOffsets),
+		"GET " + topic + "/keys/{key...}":                  withClient(getKey),
 
 		"POST " + topic: produceV2,
 		"POST " + topic + "/partitions/{partition}": produceV2,

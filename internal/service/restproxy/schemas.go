@@ -45,11 +45,15 @@ type encoder struct {
 
 func (s *Service) hasRegistry() bool { return s.o.Registry[registryclient.KeyURL] != "" }
 
+func errNoRegistry() error {
+	return refuse(http.StatusNotImplemented, "this format needs a schema registry; set %s in the proxy's configuration",
+		registryclient.KeyURL)
+}
+
 // openRegistry returns the schema registry, with the login of a user's configuration.
 func (s *Service) openRegistry(config *client.Config) (*subjects.Registry, error) {
 	if !s.hasRegistry() {
-		return nil, refuse(http.StatusNotImplemented, "this format needs a schema registry; set %s in the proxy's configuration",
-			registryclient.KeyURL)
+		return nil, errNoRegistry()
 	}
 
 	o, err := config.Registry(s.o.Registry, true)

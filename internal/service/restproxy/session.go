@@ -43,6 +43,7 @@ type session struct {
 	written   sync.Map // has the names of the topics that offer has found
 	clusterID atomic.Pointer[string]
 	schemas   atomic.Pointer[schemas]
+	keyCodecs keyCodecs
 
 	pool        *sessions
 	credentials string

@@ -69,12 +69,16 @@ func (q *request) send(b []byte) error {
 
 // streamQuery returns the parameters of a stream, and its format. It refuses parameters other than the common ones and own.
 func (q *request) streamQuery(own ...string) (url.Values, format, error) {
+	return q.formatQuery(append([]string{"from", "partition", "format", "last_event_id", "access_token"}, own...))
+}
+
+// formatQuery returns the parameters of a request for records, and their format. It refuses parameters that are not known.
+func (q *request) formatQuery(known []string) (url.Values, format, error) {
 	query, err := url.ParseQuery(q.URL.RawQuery)
 	if err != nil {
 		return nil, "", invalid("the query is invalid: %v", err)
 	}
 
-	known := append([]string{"from", "partition", "format", "last_event_id", "access_token"}, own...)
 	for name := range query {
 		if !slices.Contains(known, name) {
 			return nil, "", invalid("unknown parameter %.40q; this route takes %s", name, strings.Join(known, ", "))
