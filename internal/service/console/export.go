@@ -14,6 +14,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/keys"
 	"github.com/klamm/klamm/internal/client/records"
 )
 
@@ -80,7 +81,7 @@ func (s *search) export(ctx context.Context, cl *client.Client, o records.ReadOp
 	}
 
 	var line []byte
-	return records.Read(ctx, cl, s.spans, o, func(r *kgo.Record) (err error) {
+	write := func(r *kgo.Record) (err error) {
 		decoded, fault := s.decoder.decode(r) // what is not decoded keeps its bytes
 		s.countUndecoded(r, fault)
 		if err := s.decoder.err(); err != nil {
@@ -92,7 +93,19 @@ func (s *search) export(ctx context.Context, cl *client.Client, o records.ReadOp
 		}
 		_, err = w.Write(line)
 		return err
-	})
+	}
+	if s.key == nil {
+		return records.Read(ctx, cl, s.spans, o, write)
+	}
+
+	// As klamm topic get prints them.
+	found, err := s.lookUp(ctx, cl, keys.Options{Note: o.Note})
+	for _, r := range slices.Backward(found) {
+		if err == nil && r.Value != nil {
+			err = write(r)
+		}
+	}
+	return err
 }
 
 // A session keeps maxReports reports, whose ids have at most maxReportID bytes.

@@ -39,6 +39,9 @@ func searchRecords(q *request) (any, error) {
 	}
 	return events(func(ctx context.Context, send sender) error {
 		v := &viewer{search: s, client: q.client, send: send}
+		if s.key != nil {
+			return v.sendKey(ctx)
+		}
 		if err := v.sendPage(ctx, order); err != nil || !q.query.Has("live") {
 			return err
 		}

@@ -25,6 +25,7 @@ type search struct {
 	rng        records.Range
 	committed  bool
 	matcher    *match.Matcher // nil selects all
+	key        *keySearch     // replaces matcher, unless it is nil
 	decoder    *recordDecoder
 	columns    []string // paths of fields in the values
 	spans      []records.Span
@@ -56,6 +57,9 @@ func (q *request) newSearch(committed bool) (s *search, err error) {
 		return nil, err
 	}
 	if err := q.chargePattern(q.query.Get("mode"), q.query.Get("text")); err != nil {
+		return nil, err
+	}
+	if s.key, err = q.newKeySearch(); err != nil {
 		return nil, err
 	}
 	if s.matcher, err = compile(q.query.Get("mode"), q.query.Get("text")); err != nil {
@@ -104,13 +108,17 @@ func (q *request) chargePattern(mode, text string) error {
 	return account.Charge(what, int64(budget.PatternBytes(text)))
 }
 
-// compile returns nil if there is no text. Plain text matches in any case.
+// compile returns nil if there is no text, or it is a key. Plain text matches in any case.
 func compile(mode, text string) (*match.Matcher, error) {
+	if mode == modeKey {
+		return nil, nil
+	}
+
 	pattern, known := map[string]match.Pattern{
 		"": {Text: text, IgnoreCase: true}, "regex": {Text: text, Regex: true}, "cel": {CEL: text},
 	}[mode]
 	if !known {
-		return nil, failure.Invalid("mode: %q is not regex or cel", mode)
+		return nil, failure.Invalid("mode: %q is not regex, cel or key", mode)
 	}
 	if text == "" {
 		return nil, nil

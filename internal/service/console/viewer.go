@@ -36,6 +36,10 @@ type progress struct {
 	Paths  []string `json:"paths,omitempty"` // of the fields that the values have
 }
 
+func (p *progress) note(format string, args ...any) {
+	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
+}
+
 // viewer sends what a search finds to the page.
 type viewer struct {
 	*search
@@ -106,7 +110,7 @@ func (v *viewer) sendPage(ctx context.Context, order records.Order) error {
 	o := records.BrowseOptions{Order: order}
 	o.Committed, o.NoSecrets = v.committed, true
 	o.Limit, o.Filter = recordsPerPage, v.filter()
-	o.Note = func(format string, args ...any) { state.Notes = append(state.Notes, fmt.Sprintf(format, args...)) }
+	o.Note = state.note
 	o.Progress = func(n, _ int64) {
 		state.Searched += n
 		if time.Since(reported) >= updateInterval {

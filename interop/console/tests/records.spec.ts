@@ -47,6 +47,24 @@ test('records show what they mean, and those of failed transactions stay behind'
     expect(klamm.run(['consume', 'payments', '-o', '-1:end', '--isolation', 'read_committed'])).toBe('paid\n');
   });
 
+  await test.step('a key shows its current value', async () => {
+    klamm.run(['topic', 'create', 'people']);
+    klamm.shell("printf 'ann old\\nann new\\nanna other\\n' | klamm produce people -f '%k %v\\n'");
+    await page.goto(`${klamm.url}/topics/people`);
+    await page.getByLabel('Match').selectOption('Latest by key');
+    await page.getByLabel('Search records').fill('ann');
+    await page.getByLabel('Search records').press('Enter');
+    await expect(rows).toHaveText([/ann.*new/]);
+    await inspect(page, 'topic-key');
+
+    const { text, command } = await exported(page, 'JSON Lines');
+    expect(klamm.shell(command)).toBe(text);
+
+    await page.getByLabel('Search records').fill('an');
+    await page.getByLabel('Search records').press('Enter');
+    await expect(page.getByText('The key has no record')).toBeVisible();
+  });
+
   await test.step('a search sees through escapes, and fields become columns', async () => {
     const people = ['{"name":"Zo\\u00eb","home":{"city":"Gent"}}', '{"name":"Bob","home":{"city":"Graz"}}'];
     klamm.run(['produce', 'people', '-f', 'json'], people.map((value) => JSON.stringify({ key_base64: 'AAAAKg==', value })).join('\n'));

@@ -113,6 +113,9 @@ function NoRows({ topic, search, result }: { topic: Topic; search: Search; resul
   if (result.phase === 'done' && Number(topic.records) === 0 && !topic.unread_partitions) {
     return <Empty title="No records yet" command={`echo hello | ${klamm('produce', [topic.name])}`}><Produce topic={topic} /></Empty>;
   }
+  if (result.phase === 'done' && search.mode === 'key' && search.text !== '') {
+    return <Empty title="The key has no record" text="A lookup compares the whole key. Text also finds parts of keys." />;
+  }
   const nothing = topic.unread_partitions ? 'What could be read is empty.' : 'The range or the partition is empty.';
   const searched = search.text === '' ? nothing : `Searched ${plural(result.progress.searched, 'record')}.`;
   return (
@@ -148,7 +151,7 @@ export function Records({ topic }: { topic: Topic }): ReactNode {
             ? <RecordTable result={result} selected={selected} columns={columnsOf(search)} />
             : <NoRows topic={topic} search={search} result={result} />}
           <div className="row">
-            <span className="row grow"><Summary result={result} filtered={search.text !== ''} /></span>
+            <span className="row grow"><Summary result={result} filtered={search.text !== '' && search.mode !== 'key'} /></span>
             {cursor !== '' && !live && <button type="button" onClick={() => setParams({ cursor: '', record: '' }, true)}>First page</button>}
             {next && <button type="button" onClick={() => setParams({ cursor: next, record: '' }, true)}>Next page</button>}
             <RecordView search={search} paths={result.progress.paths ?? []} />

@@ -8,6 +8,7 @@ import type { Topic } from './topic';
 const placeholders: Record<string, string> = {
   '': 'Search keys, values and headers',
   regex: '^(GET|PUT) ',
+  key: 'The whole key, or its JSON if it has a schema',
   cel: 'json.total > 100.0 && headers["source"] == "shop"',
 };
 
@@ -24,6 +25,13 @@ export function SearchForm(props: { topic: Topic; search: Search; order: string;
     setRange(search.range);
   }
   const apply = (params: Record<string, string | boolean>): void => setParams({ text, range, cursor: '', record: '', ...params }, true);
+  // A key has only its current value, so the choices about history do not apply.
+  const byKey = search.mode === 'key';
+  const changeMode = (mode: string): void => {
+    if (mode !== 'key') return apply({ mode });
+    setRange('');
+    apply({ mode, range: '', order: '', uncommitted: '', live: false });
+  };
   const submit = (event: FormEvent): void => {
     event.preventDefault();
     apply({});
@@ -32,12 +40,12 @@ export function SearchForm(props: { topic: Topic; search: Search; order: string;
   return (
     <search>
       <form className="row" onSubmit={submit}>
-        <select aria-label="Match" value={search.mode} onChange={(event) => apply({ mode: event.target.value })}>
-          <Options choices={[['', 'Text'], ['regex', 'Regex'], ['cel', 'CEL']]} />
+        <select aria-label="Match" value={search.mode} onChange={(event) => changeMode(event.target.value)}>
+          <Options choices={[['', 'Text'], ['regex', 'Regex'], ['cel', 'CEL'], ['key', 'Latest by key']]} />
         </select>
         <input type="search" className="text" aria-label="Search records" placeholder={placeholders[search.mode]} spellCheck={false}
           value={text} onChange={(event) => setText(event.target.value)} />
-        <input className="range" aria-label="Range" placeholder="Range: -1h, 100:200" list="ranges" spellCheck={false}
+        <input className="range" aria-label="Range" placeholder="Range: -1h, 100:200" list="ranges" spellCheck={false} disabled={byKey}
           title="FROM or FROM:TO. Each is an offset, or a time such as -1h or 2026-01-31T15:04Z."
           value={range} onChange={(event) => setRange(event.target.value)} />
         <datalist id="ranges"><Options choices={[['-15m', 'The last 15 minutes'], ['-1h', 'The last hour'], ['-1d', 'The last day']]} /></datalist>
@@ -47,14 +55,14 @@ export function SearchForm(props: { topic: Topic; search: Search; order: string;
             ...props.topic.partitions.map(({ partition }): [string, string] => [`${partition}`, `Partition ${partition}`]),
           ]} />
         </select>
-        <select aria-label="Order" value={live ? '' : order} onChange={(event) => apply({ order: event.target.value, live: false })}>
+        <select aria-label="Order" disabled={byKey} value={live ? '' : order} onChange={(event) => apply({ order: event.target.value, live: false })}>
           <Options choices={[['', 'Newest first'], ['oldest', 'Oldest first'], ['offset', 'By offset']]} />
         </select>
-        <select aria-label="Isolation" value={search.uncommitted} onChange={(event) => apply({ uncommitted: event.target.value })}>
+        <select aria-label="Isolation" disabled={byKey} value={search.uncommitted} onChange={(event) => apply({ uncommitted: event.target.value })}>
           <Options choices={[['', 'Committed'], ['1', 'Also uncommitted']]} />
         </select>
         <button type="submit">Search</button>
-        <button type="button" aria-pressed={live} onClick={() => apply({ live: !live, order: '' })}><Radio />Live</button>
+        <button type="button" aria-pressed={live} disabled={byKey} onClick={() => apply({ live: !live, order: '' })}><Radio />Live</button>
       </form>
     </search>
   );

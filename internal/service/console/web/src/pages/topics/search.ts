@@ -10,7 +10,7 @@ export type Formats = { key_format: string; value_format: string };
 export type Search = Formats & {
   topic: string;
   text: string;
-  /** '' for text in any case, regex or cel. */
+  /** '' for text in any case, regex, cel, or key for the last record of the key that text is. */
   mode: string;
   partition: string;
   range: string;
@@ -62,6 +62,7 @@ export function searchCommand({ topic, text, mode, partition, range }: Search, f
   const where: Flags = { p: partition, isolation: 'read_committed', ...flags };
   const span = range.trim();
   if (text === '') return klamm('consume', [topic], { o: span === '' ? 'start:end' : hasEnd(span) ? span : `${span}:end`, ...where });
+  if (mode === 'key') return klamm('topic get', [topic, text], { p: partition, ...flags });
   if (mode === 'cel') return klamm('topic grep', [topic], { cel: text, o: span, ...where });
   return klamm('topic grep', [topic, text], { e: mode === 'regex', i: mode === '', o: span, ...where });
 }
