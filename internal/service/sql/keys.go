@@ -202,7 +202,7 @@ func (o *Options) memoryKeys() service.Keys {
 		{
 			Name: "klamm.table.cache.bytes", Kind: config.Long, Default: usual, Allowed: "0 or more",
 			Doc: "The copies of tables that answer lookups by key, up to a quarter of the memory budget. " +
-				"0 turns them off.",
+				"The brokers search the tables that do not fit.",
 			Set: setNumber(&o.Engine.TableCacheBytes, 0, maxMemoryBytes),
 		},
 		{

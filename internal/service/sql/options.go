@@ -101,7 +101,8 @@ func (o *Options) fitInto(memory *budget.Pool) {
 
 	e := &o.Engine
 	e.Memory = memory
-	e.TableCacheBytes = min(e.TableCacheBytes, memory.Limit()/tableCacheShare)
+	// Without any cache, the engine would not ask the brokers for keys either.
+	e.TableCacheBytes = max(min(e.TableCacheBytes, memory.Limit()/tableCacheShare), 1)
 	e.MaxCatalogBytes = memory.Limit() / catalogShare
 	e.MaxPersistentQueries = cmp.Or(e.MaxPersistentQueries, int(max(memory.Limit()/minMemoryBytes, 1)))
 

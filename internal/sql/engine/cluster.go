@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/keys"
 	"github.com/klamm/klamm/internal/client/records"
 	topicadmin "github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -70,6 +71,8 @@ type Cluster interface {
 	Read(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error
 	// ReadWithMarkers is Read that also passes the records that end transactions, so that each can tell how far it has come.
 	ReadWithMarkers(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error
+	// FindKeys is an exec.KeyFinder.
+	FindKeys(ctx context.Context, spans []records.Span, asked []keys.Key) ([]keys.Result, error)
 	// IsCompacted reports whether compaction has removed records of a span.
 	IsCompacted(ctx context.Context, span records.Span) (bool, error)
 	// ReadBatches is Read as exec.Topics describes it.
@@ -291,6 +294,12 @@ func (r remote) read(ctx context.Context, spans []records.Span, o records.ReadOp
 		return stopped
 	})
 	return readError(ctx, spans, stopped, err)
+}
+
+// FindKeys implements Cluster.
+func (r remote) FindKeys(ctx context.Context, spans []records.Span, asked []keys.Key) ([]keys.Result, error) {
+	results, err := keys.Last(ctx, r.client, spans[0].Topic, asked, keys.Options{Spans: spans})
+	return results, readError(ctx, spans, nil, err)
 }
 
 // IsCompacted implements Cluster. It reads aborted records too, so any gap that remains is the cleaner's.

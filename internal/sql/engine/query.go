@@ -136,6 +136,7 @@ func (q *Query) Run(ctx context.Context, each func(exec.Change) error, idle func
 		Functions: q.functions,
 		Registry:  q.cluster.Registry(),
 		Tables:    q.engine.tables,
+		FindKeys:  q.cluster.FindKeys,
 		OnFault:   q.onFault,
 		Meter:     meter.New(ctx, "a row of the query"),
 	}

@@ -87,11 +87,14 @@ func (l *locator) narrow(ctx context.Context, candidates partitionerSet, record 
 	return candidates
 }
 
+// hasOneSpelling reports whether equal keys always have equal bytes.
+func (l *locator) hasOneSpelling() bool { return l.format == format.Kafka && !l.hasUUID }
+
 // bytesOf returns the bytes that all records with an equal key have. It reports false if that cannot be known.
 func (l *locator) bytesOf(ctx context.Context, record *kgo.Record, k *Key) (data []byte, ok bool) {
 	data, _, _, _ = l.keys.Cut(record.Key)
 	switch {
-	case l.format == format.Kafka && !l.hasUUID:
+	case l.hasOneSpelling():
 		return data, true
 	case l.format == format.Debezium: // a key has its schema, which can change
 		return nil, false

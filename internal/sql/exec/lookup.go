@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -26,6 +27,7 @@ const keepUnused = 10 * time.Minute
 
 var (
 	errNeedsScan = errors.New("the copy of the table cannot answer the lookup")
+	errTooLarge  = fmt.Errorf("the table does not fit: %w", errNeedsScan)
 	errScattered = errors.New("a key of the table may be in several partitions")
 )
 
@@ -36,8 +38,9 @@ type TableCache struct {
 	used    atomic.Int64
 	account *budget.Account
 
-	mu     sync.Mutex // guards tables and their lastUse
-	tables map[tableID]*cachedTable
+	mu        sync.Mutex // guards what follows, and the lastUse of each
+	tables    map[tableID]*cachedTable
+	spellings map[tableID]*tableSpellings // of the tables that do not fit
 }
 
 // tableID changes when a table is declared again, and when its topic is created again.
@@ -80,10 +83,15 @@ type cachedRow struct {
 	unreadable bool
 }
 
-// NewTableCache returns a cache for rows of up to some bytes in all. A table that does not fit is read for each lookup.
+// NewTableCache returns a cache for rows of up to some bytes in all. The brokers search a table that does not fit.
 // It charges memory for as long as the process runs.
 func NewTableCache(bytes int64, memory *budget.Pool) *TableCache {
-	return &TableCache{limit: bytes, account: memory.Open(), tables: map[tableID]*cachedTable{}}
+	return &TableCache{
+		limit:     bytes,
+		account:   memory.Open(),
+		tables:    map[tableID]*cachedTable{},
+		spellings: map[tableID]*tableSpellings{},
+	}
 }
 
 // open returns the copy of a table, or nil if it is too large. It drops the ones that nobody uses.
@@ -148,17 +156,11 @@ func (c *TableCache) grow(t *cachedTable, bytes int64) bool {
 func (p *puller) lookUp(s *plan.Source, keys []types.Row) (found []types.Row, err error) {
 	t := p.Tables.open(tableID{s, p.topics.ID(s.Topic), p.plan.IsStrict()})
 	if t == nil {
-		return nil, errNeedsScan
+		return nil, errTooLarge
 	}
 
-	// One key needs no agreement between partitions, which would cost more requests.
 	choosesCut := p.topics.isOpen()
-	var topics Topics = p.topics
-	if choosesCut && len(keys) == 1 && p.topics.reads[s.Topic] == 1 {
-		topics = p.topics.Topics
-	}
-
-	spans, err := topics.Spans(p.ctx, s.Topic, Everything())
+	spans, err := p.spansForLookup(s, len(keys))
 	if err != nil {
 		return nil, err
 	}
@@ -205,6 +207,17 @@ func (p *puller) lookUp(s *plan.Source, keys []types.Row) (found []types.Row, er
 		p.OnFault(*t.unknownKey)
 	}
 	return found, nil
+}
+
+// spansForLookup returns the spans in which to look up some keys. One key needs no agreement between partitions, which
+// would cost more requests.
+func (p *puller) spansForLookup(s *plan.Source, keys int) ([]records.Span, error) {
+	var topics Topics = p.topics
+	if p.topics.isOpen() && keys == 1 && p.topics.reads[s.Topic] == 1 {
+		topics = p.topics.Topics
+	}
+
+	return topics.Spans(p.ctx, s.Topic, Everything())
 }
 
 // appendRows appends the row of a key, or one for each of its windows.
@@ -263,7 +276,7 @@ func (r cachedRow) isInWindowOf(other cachedRow) bool {
 // catchUp reads the records that a copy lacks.
 func (p *puller) catchUp(t *cachedTable, s *plan.Source, spans []records.Span) error {
 	if t.tooLarge.Load() {
-		return errNeedsScan
+		return errTooLarge
 	}
 
 	whole := plan.Read{Source: s}
@@ -323,7 +336,7 @@ func (p *puller) copyRecord(t *cachedTable, r *reader, record *kgo.Record) error
 	}
 	if !p.Tables.grow(t, t.put(d.key, row)) {
 		p.Tables.drop(t)
-		return errNeedsScan
+		return errTooLarge
 	}
 	return nil
 }

@@ -189,6 +189,9 @@ func (p *puller) read(scan bounded.Scan, space *spill.Space, next consumer) erro
 	}
 	if isLookup && p.Tables != nil {
 		rows, err := p.lookUp(op.Source, keys)
+		if errors.Is(err, errTooLarge) {
+			rows, err = p.lookUpInIndex(op, keys)
+		}
 		if err == nil {
 			return p.each(rows, p.filter(condition, next))
 		}

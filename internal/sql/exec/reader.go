@@ -206,6 +206,10 @@ func timeOf(s *plan.Source) func(types.Row) (int64, error) {
 	}
 }
 
+func (r *reader) unreadableKey(reason error) error {
+	return keyError{fmt.Errorf("the key is not readable as %s: %w", r.Key.Format, reason)}
+}
+
 // decode reads a record into a key and a row, whose values must be NULL. It reports false for a null value. The row also gets the
 // columns of the key. A null key has no values.
 func (r *reader) decode(ctx context.Context, record *kgo.Record, k *Key, row types.Row) (present bool, err error) {
@@ -224,7 +228,7 @@ func (r *reader) decode(ctx context.Context, record *kgo.Record, k *Key, row typ
 			r.noteMismatch("key", format.ErrNoColumn)
 		}
 		if err = r.keys.decodeInto(ctx, LastHeader(record.Headers, schema.KeyHeader), record.Key, k); err != nil {
-			err = keyError{fmt.Errorf("the key is not readable as %s: %w", r.Key.Format, err)}
+			err = r.unreadableKey(err)
 		} else if r.isExact && format.ChangesValue(r.mismatch) {
 			err = keyError{r.mismatch}
 		}

@@ -1,6 +1,7 @@
 package sqltest
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -12,9 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/client/keys"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/formats"
+	"github.com/klamm/klamm/internal/protocol/lookup"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/sql/engine"
 	"github.com/klamm/klamm/internal/sql/exec"
@@ -162,6 +165,20 @@ func (c *Cluster) Read(ctx context.Context, spans []records.Span, each func(*kgo
 // ReadWithMarkers implements engine.Cluster. It has no transactions.
 func (c *Cluster) ReadWithMarkers(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error {
 	return c.Read(ctx, spans, each)
+}
+
+// FindKeys implements engine.Cluster.
+func (c *Cluster) FindKeys(ctx context.Context, spans []records.Span, asked []keys.Key) ([]keys.Result, error) {
+	results := make([]keys.Result, len(asked))
+	err := c.Read(ctx, spans, func(r *kgo.Record) error {
+		for i, key := range asked {
+			if r.Key != nil && slices.ContainsFunc(key.Forms, func(f lookup.Form) bool { return bytes.Equal(f.Bytes, r.Key) }) {
+				results[i] = keys.Result{Key: key, Records: []*kgo.Record{r}} // a topic has one partition
+			}
+		}
+		return nil
+	})
+	return results, err
 }
 
 // IsCompacted implements engine.Cluster. It has no cleaner.
