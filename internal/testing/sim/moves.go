@@ -34,6 +34,10 @@ func cancelMove(r *run) (string, func()) {
 // planMove chooses a partition and its new replicas. Only the thin topic may have just one, because the others must survive
 // the loss of a disk.
 func (r *run) planMove() (topic string, partition int32, to []int32) {
+	if r.lookups != nil && r.rand.IntN(3) == 0 {
+		return lookedTopic, r.rand.Int32N(lookedPartitions), r.someBrokers(2 + r.rand.IntN(2))
+	}
+
 	switch r.rand.IntN(4) {
 	case 0:
 		return r.load.topic, r.rand.Int32N(r.load.partitions), r.someBrokers(2 + r.rand.IntN(2))

@@ -44,6 +44,7 @@ type run struct {
 	rights   *rights      // of clients that log in; nil in runs without them
 	revived  *restoration // a topic that is deleted and restored; nil in runs without it
 	queues   *queues      // nil in runs without delayed records and retries
+	lookups  *lookups     // nil in runs without lookups by key
 	accounts *accounts    // nil in runs without an operator
 	tiers    *tiers       // nil in runs without a store
 	relay    *relay       // likewise
@@ -146,6 +147,11 @@ func (r *run) run(length time.Duration) []string {
 			return []string{"no queues: " + err.Error()}
 		}
 	}
+	if r.lookups != nil {
+		if err := r.lookups.prepare(r); err != nil {
+			return []string{"no topic: " + err.Error()}
+		}
+	}
 	if r.relay != nil {
 		if err := r.prepareRelay(); err != nil {
 			return []string{"no topic: " + err.Error()}
@@ -220,6 +226,9 @@ func (r *run) run(length time.Duration) []string {
 	if r.queues != nil {
 		r.queues.start(ctx, late, &sending, &others)
 	}
+	if r.lookups != nil {
+		r.lookups.start(ctx, late, &sending)
+	}
 	if r.sharers > 0 {
 		if err := r.load.fromTheStart(late); err != nil {
 			r.problem("the share group cannot be configured: %v", err)
@@ -276,6 +285,9 @@ func (r *run) run(length time.Duration) []string {
 			}
 		}
 		cancel()
+		if r.lookups != nil {
+			r.lookups.finish(late, r)
+		}
 		if r.members > 0 {
 			r.await("consumer", r.load.read)
 		}

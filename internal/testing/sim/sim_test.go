@@ -27,6 +27,7 @@ var (
 	balanced  = flag.Bool("balanced", false, "hasten the balancer and drain nodes in all runs")
 	queued    = flag.Bool("queues", false, "run delayed records and share groups with retries in all runs")
 	tiered    = flag.Bool("tiered", false, "keep the topics in a store that fails, in all runs")
+	lookedUp  = flag.Bool("lookups", false, "compare lookups by key with scans in all runs")
 	wals      = flag.Bool("wal", false, "give the write-ahead logs a volume of their own in all runs, with no faults but its own")
 	clocks    = flag.Bool("clocks", false, "give the nodes clocks that differ and jump, in all runs")
 	small     = flag.Bool("small", false, "set the nodes' limits so low that they are reached, in all runs")
@@ -82,6 +83,9 @@ func simulate(t *testing.T, seed uint64) {
 	if *queued || !*plain && seed%5 == 2 {
 		r.queues = newQueues(r.load)
 	}
+	if *lookedUp || !*plain && seed%29%3 == 1 {
+		r.lookups = newLookups(r.load)
+	}
 	if *clocks || *only == "" && seed%19%3 == 2 {
 		r.skewClocks()
 	}
@@ -100,8 +104,8 @@ func simulate(t *testing.T, seed uint64) {
 	}
 	if len(problems) > 0 {
 		t.Logf("the same faults again: make sim SIMTIME=%s SEED=%d SIMFLAGS='-plain=%t -limits=%t -balanced=%t "+
-			"-queues=%t -tiered=%t -wal=%t -clocks=%t -small=%t -faults=%s'",
-			*eachTime, seed, *plain, *limits, *balanced, *queued, *tiered, *wals, *clocks, *small, *only)
+			"-queues=%t -lookups=%t -tiered=%t -wal=%t -clocks=%t -small=%t -faults=%s'",
+			*eachTime, seed, *plain, *limits, *balanced, *queued, *lookedUp, *tiered, *wals, *clocks, *small, *only)
 	}
 	if len(problems) > 0 || *keep {
 		dir, err := r.save()
