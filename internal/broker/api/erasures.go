@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/erasing"
 	"github.com/klamm/klamm/internal/protocol/erasure"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -25,6 +26,7 @@ type erasureAPI struct {
 	controller *controllerClient
 	// problem returns why this broker has not done its part of an erasure. It may be nil.
 	problem func(erasing.ID) error
+	mirrors erasingMirrors
 }
 
 func (api *erasureAPI) answer(ctx context.Context, c *rpc.Call, text []byte, timeoutMs int32) wire.Message {
@@ -54,7 +56,12 @@ func (api *erasureAPI) fill(ctx context.Context, c *rpc.Call, text []byte, answe
 	case q.Check != nil:
 		return api.check(c, q.Check.TopicID, q.Check.Size)
 	case q.List != nil:
-		api.list(c, q.List, answer)
+		if m := q.List.Mirror; m != nil && api.sees(c, auth.Describe, auth.Cluster, auth.ClusterName) {
+			api.mirrors.note(*m, time.Now())
+		}
+		if api.list(c, q.List, answer); len(answer.Erasures) > 0 {
+			answer.Mirrors = api.mirrors.list(time.Now())
+		}
 		return nil
 	}
 	return code.Errorf(code.InvalidRequest, "this broker does not know that query about erasures")
@@ -64,10 +71,20 @@ func (api *erasureAPI) fill(ctx context.Context, c *rpc.Call, text []byte, answe
 func (api *erasureAPI) check(c *rpc.Call, id points.UUID, size int) error {
 	image := api.controller.feed.Image()
 	topic := image.TopicByID(wire.UUID(id))
-	if topic != nil && !api.allowed(c, auth.Delete, auth.Topic, topic.Name) {
+	if topic != nil && !api.writesAsMirror(c, image, topic.Name) && !api.allowed(c, auth.Delete, auth.Topic, topic.Name) {
 		return code.TopicAuthorizationFailed
 	}
 	return controller.CheckErasure(image, topic, size)
+}
+
+// writesAsMirror reports whether the caller has the rights with which a mirror writes a topic. Those can move its start, so they
+// delete records anyway. They count after a promotion too, since an erasure may arrive late.
+func (api *erasureAPI) writesAsMirror(c *rpc.Call, image *metadata.Image, topic string) bool {
+	configs := image.Config(metadata.TopicResource, topic)
+	isCopy := mirroring.Name(configs) != "" || configs[mirroring.KeySourceIDs] != ""
+
+	may := func(op auth.Operation) bool { return api.sees(c, op, auth.Topic, topic) }
+	return isCopy && may(auth.Write) && may(auth.Alter) && may(auth.AlterConfigs)
 }
 
 func (api *erasureAPI) erase(ctx context.Context, c *rpc.Call, r *erasing.Request, answer *erasing.Answer) error {

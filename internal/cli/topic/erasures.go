@@ -125,7 +125,7 @@ func printCopies(w io.Writer, all []erasures.Erasure) {
 func describeCopy(c erasures.Copy) string {
 	name := c.Name
 	switch c.Kind {
-	case erasures.OnNode, erasures.InDeletedTopic:
+	case erasures.OnNode, erasures.InDeletedTopic, erasures.InMirror:
 		name = strings.ReplaceAll(string(c.Kind), "_", " ") + " " + name
 	case erasures.InTier:
 		name = "the tier of " + name

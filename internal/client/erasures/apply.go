@@ -4,18 +4,15 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/protocol/erasing"
 	"github.com/klamm/klamm/internal/protocol/erasure"
 	"github.com/klamm/klamm/internal/protocol/points"
@@ -106,93 +103,4 @@ func (p *Plan) parts(firstDeletes map[int32]int64) (parts []erasure.Part) {
 		parts = append(parts, erasure.Part{Partition: partition, Records: erasure.NewSet(all...), Keys: erasure.NewKeys(keys[partition]...)})
 	}
 	return parts
-}
-
-// hideTimeout is the least time that AwaitHidden waits. A broker that has just failed is fenced within it.
-const hideTimeout = 30 * time.Second
-
-// AwaitHidden returns once every broker that serves clients knows the erasures of a request up to an id, and the store has
-// their lists. From then on no reader and no restore gets their records.
-func AwaitHidden(ctx context.Context, cl *client.Client, request string, last erasing.ID) error {
-	ctx, cancel := context.WithTimeout(ctx, max(cl.Timeout, hideTimeout))
-	defer cancel()
-
-	confirmed := map[int32]bool{}
-	awaited := "no broker has answered"
-	for pause := backoff.New(5*time.Millisecond, 500*time.Millisecond); ; {
-		if brokers, err := brokersOf(ctx, cl); err == nil {
-			reason := awaitedFor(ctx, cl, slices.DeleteFunc(brokers, func(b int32) bool { return confirmed[b] }), request, last, confirmed)
-			if reason == "" {
-				return nil
-			}
-			if ctx.Err() == nil {
-				awaited = reason
-			}
-		}
-
-		if !pause.Wait(ctx) {
-			return &failure.Error{
-				Code: failure.CodeTimeout,
-				What: fmt.Sprintf("erasure %s is accepted and goes on, but its records can still be read or restored", request),
-				Why:  awaited,
-				Try:  "klamm topic erasures --request " + request + " --wait",
-			}
-		}
-	}
-}
-
-// awaitedFor asks some brokers, notes those that need no further question, and says what is still missing, or returns "".
-func awaitedFor(
-	ctx context.Context, cl *client.Client, brokers []int32, request string, last erasing.ID, confirmed map[int32]bool,
-) (reason string) {
-	var silent []int32
-	for broker, answer := range askAll(ctx, cl, brokers, erasing.Filter{Request: request, Pending: true}) {
-		if answer == nil || answer.Latest < last {
-			silent = append(silent, broker)
-			continue
-		}
-
-		confirmed[broker] = true
-		for _, s := range answer.Erasures {
-			if s.Waits.Store {
-				confirmed[broker] = false
-				reason = cmp.Or(s.Problem, reason, "the store does not have its list yet")
-			}
-		}
-	}
-
-	if len(silent) > 0 {
-		slices.Sort(silent)
-		return fmt.Sprintf("%s not confirmed it", brokersHave(silent))
-	}
-	return reason
-}
-
-func brokersHave(ids []int32) string {
-	if len(ids) == 1 {
-		return fmt.Sprintf("broker %d has", ids[0])
-	}
-	return fmt.Sprintf("brokers %s have", strings.Join(client.Map(ids, func(id int32) string { return fmt.Sprint(id) }), ", "))
-}
-
-// answerTimeout is how long askAll waits for a broker.
-const answerTimeout = 3 * time.Second
-
-// askAll returns the lists of some brokers. It has nil for each that does not answer.
-func askAll(ctx context.Context, cl *client.Client, brokers []int32, f erasing.Filter) map[int32]*erasing.Answer {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
-	defer cancel()
-
-	answers := make([]*erasing.Answer, len(brokers))
-	var asking sync.WaitGroup
-	for i, broker := range brokers {
-		asking.Go(func() { answers[i], _ = ask(ctx, cl, broker, erasing.Query{List: &f}) })
-	}
-	asking.Wait()
-
-	byBroker := map[int32]*erasing.Answer{}
-	for i, broker := range brokers {
-		byBroker[broker] = answers[i]
-	}
-	return byBroker
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/impact"
+	"github.com/klamm/klamm/internal/client/reports"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/protocol/erasing"
 )
@@ -54,9 +55,15 @@ func (e *Erasure) addDeleted(deleted []topics.Deleted) {
 
 func (e *Erasure) addJobs(uses []impact.Use) {
 	for _, use := range uses {
-		if use.Role == impact.Reads {
-			e.Copies = append(e.Copies, Copy{Kind: InJob, Name: use.Title, Detail: "it reads the topic, and keeps what it has written or stored"})
+		if use.Role != impact.Reads {
+			continue
 		}
+
+		detail := "it reads the topic, and keeps what it has written or stored"
+		if use.Kind == reports.Mirror {
+			detail = "a copy in Klamm follows the erasure, and one in Apache Kafka keeps the records"
+		}
+		e.Copies = append(e.Copies, Copy{Kind: InJob, Name: use.Title, Detail: detail})
 	}
 }
 

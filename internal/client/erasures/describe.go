@@ -51,26 +51,25 @@ const (
 	InStore CopyKind = "store" // which lacks the list, so that a restore would bring the records back
 
 	InDeletedTopic CopyKind = "deleted_topic"
+	InMirror       CopyKind = "mirror" // in another cluster
 	InPoints       CopyKind = "points"
 	InJob          CopyKind = "job"
 )
 
-// Progress returns the erasures that a filter selects, oldest first, with only the copies that they wait for.
+// Progress returns the erasures that a filter selects, oldest first, with only the copies that the brokers know of.
 func Progress(ctx context.Context, cl *client.Client, f erasing.Filter) ([]Erasure, error) {
 	answer, err := List(ctx, cl, f)
 	if err != nil {
 		return nil, err
 	}
 
-	var problems map[int32]*erasing.Answer
-	if slices.ContainsFunc(answer.Erasures, func(s erasing.Status) bool { return !s.Done() }) {
-		brokers, err := brokersOf(ctx, cl)
+	var brokers map[int32]*erasing.Answer
+	if len(answer.Erasures) > 0 {
+		ids, err := brokersOf(ctx, cl)
 		if err != nil {
 			return nil, failure.Wrap(err, "could not list the erasures")
 		}
-
-		f.Pending = true
-		problems = askAll(ctx, cl, brokers, f)
+		brokers = askAll(ctx, cl, ids, f)
 	}
 
 	type key struct{ request, topic string }
@@ -82,7 +81,7 @@ func Progress(ctx context.Context, cl *client.Client, f erasing.Filter) ([]Erasu
 
 	all := make([]Erasure, 0, len(groups))
 	for _, group := range slices.SortedFunc(maps.Values(groups), func(a, b []erasing.Status) int { return cmp.Compare(a[0].ID, b[0].ID) }) {
-		all = append(all, summarize(group, problems))
+		all = append(all, summarize(group, brokers))
 	}
 	return all, nil
 }
@@ -113,6 +112,7 @@ func summarize(group []erasing.Status, brokers map[int32]*erasing.Answer) Erasur
 			Detail: "the topic was deleted during the erasure; restore it, or run klamm topic purge",
 		})
 	}
+	e.Copies = append(e.Copies, client.Map(mirrorsBehind(brokers, last.ID), copyIn)...)
 	return e
 }
 

@@ -181,12 +181,25 @@ func (f *finder) findKeys(ctx context.Context) error {
 }
 
 func (f *finder) findPositions(ctx context.Context) error {
-	logs, err := records.Resolve(ctx, f.cl, []string{f.Topic}, nil, records.Whole(), false)
+	o := records.ReadOptions{NoSecrets: true}
+	return readPositions(ctx, f.cl, f.Topic, f.selection.Positions, o, func(r *kgo.Record) error { return f.add(ctx, r) })
+}
+
+// readPositions passes the records at some positions to each, as far as they exist.
+func readPositions(
+	ctx context.Context, cl *client.Client, topic string, positions []records.Position, o records.ReadOptions,
+	each func(*kgo.Record) error,
+) error {
+	if len(positions) == 0 {
+		return nil
+	}
+
+	logs, err := records.Resolve(ctx, cl, []string{topic}, nil, records.Whole(), false)
 	if err != nil {
 		return err
 	}
 
-	positions := slices.Clone(f.selection.Positions)
+	positions = slices.Clone(positions)
 	slices.SortFunc(positions, func(a, b records.Position) int {
 		return slices.Compare([]int64{int64(a.Partition), a.Offset}, []int64{int64(b.Partition), b.Offset})
 	})
@@ -195,12 +208,12 @@ func (f *finder) findPositions(ctx context.Context) error {
 	for _, at := range slices.Compact(positions) {
 		i := slices.IndexFunc(logs, func(s records.Span) bool { return s.Partition == at.Partition })
 		if i < 0 {
-			return failure.MissingPartition(f.Topic, at.Partition, len(logs))
+			return failure.MissingPartition(topic, at.Partition, len(logs))
 		}
 
 		s := logs[i]
 		if at.Offset >= s.End {
-			return failure.Invalid("partition %d of topic %s ends before offset %d", at.Partition, f.Topic, at.Offset)
+			return failure.Invalid("partition %d of topic %s ends before offset %d", at.Partition, topic, at.Offset)
 		}
 		if at.Offset >= s.Start {
 			s.Start, s.End = at.Offset, at.Offset+1
@@ -208,8 +221,8 @@ func (f *finder) findPositions(ctx context.Context) error {
 		}
 	}
 
-	o := records.ReadOptions{NoSecrets: true, SkipDeleted: true, PartitionBytes: 1}
-	return records.Read(ctx, f.cl, spans, o, func(r *kgo.Record) error { return f.add(ctx, r) })
+	o.SkipDeleted, o.PartitionBytes = true, 1
+	return records.Read(ctx, cl, spans, o, each)
 }
 
 func (f *finder) findMatches(ctx context.Context) error {

@@ -122,6 +122,9 @@ func Submit(ctx context.Context, cl *client.Client, request string, topic [16]by
 			return last, err
 		}
 		last = answer.Latest
+		if len(answer.Erasures) > 0 {
+			last = answer.Erasures[0].ID
+		}
 	}
 	return last, nil
 }

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/klamm/klamm/internal/protocol/erasing"
 	"github.com/klamm/klamm/internal/security/acl"
 )
 
@@ -224,6 +225,17 @@ type Status struct {
 	UsersCompared bool `json:"users_compared,omitempty"`
 	// Deliveries has the target of each delay topic that a scheduler of the cluster with the originals delivers.
 	Deliveries map[string]string `json:"deliveries,omitempty"`
+	// SourceErasures and HomeErasures say how far the erasures of those clusters are repeated in the copies.
+	SourceErasures ErasureProgress `json:"source_erasures,omitzero"`
+	HomeErasures   ErasureProgress `json:"home_erasures,omitzero"`
+}
+
+// ErasureProgress is how far a mirror has followed the erasures of one cluster.
+type ErasureProgress struct {
+	// Through is the erasure up to which nothing is left to do.
+	Through erasing.ID `json:"through"`
+	// Missed is the last one that the cluster had forgotten before the mirror saw it, or 0.
+	Missed erasing.ID `json:"missed,omitempty"`
 }
 
 func (s *Status) consistent() bool {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/klamm/klamm/internal/client/statelog"
 )
@@ -233,6 +234,19 @@ func (m *Stored) Partition(id PartitionID) Partition {
 		return *p
 	}
 	return Partition{Round: round}
+}
+
+// Began returns when the first record of a topic was fetched in its present round, or zero.
+func (m *Stored) Began(topic string) (first time.Time) {
+	for id := range m.partitions {
+		if id.Topic != topic {
+			continue
+		}
+		if began := m.Partition(id).Began; !began.IsZero() && (first.IsZero() || began.Before(first)) {
+			first = began
+		}
+	}
+	return first
 }
 
 // Stopped returns the topics that have stopped, or have a partition that has.

@@ -88,6 +88,18 @@ type Filter struct {
 	Pending bool `json:"pending,omitempty"`
 	// WithRecords asks for the parts too, which needs read on the topic.
 	WithRecords bool `json:"with_records,omitempty"`
+	// Mirror is set if a mirror in another cluster asks. It counts only with describe on the cluster.
+	Mirror *Mirror `json:"mirror,omitempty"`
+}
+
+// Mirror is a mirror in another cluster, which repeats erasures in its copies.
+type Mirror struct {
+	Name string `json:"name"`
+	ID   string `json:"id"`
+	// Applied is the erasure up to which its copies have no erased records.
+	Applied ID `json:"applied"`
+	// SilentMs is, in an answer, the time since it has last asked that broker.
+	SilentMs int64 `json:"silent_ms,omitempty"`
 }
 
 // Answer is a broker's answer to a Query, under the same tag.
@@ -98,6 +110,8 @@ type Answer struct {
 
 	// Erasures are sorted by id.
 	Erasures []Status `json:"erasures,omitempty"`
+	// Mirrors are those that have asked this broker since its start. Only a caller who may see one of the erasures gets them.
+	Mirrors []Mirror `json:"mirrors,omitempty"`
 	// More says that the records would have made the answer too large. Filter.After gets the rest.
 	More bool `json:"more,omitempty"`
 	// Latest is the last erasure that the broker knows, in any topic. It serves none of the records up to that one.

@@ -20,6 +20,19 @@ func (p Part) Equal(other Part) bool {
 	return p.Partition == other.Partition && p.Records.Equal(other.Records) && slices.Equal(p.Keys.keys, other.Keys.keys)
 }
 
+// Epochs returns the leader epochs that a part names, sorted.
+func (p Part) Epochs() (epochs []int32) {
+	for _, r := range p.Records.records {
+		epochs = append(epochs, r.Epoch)
+	}
+	for _, k := range p.Keys.keys {
+		epochs = append(epochs, k.Before.Epoch)
+	}
+
+	slices.Sort(epochs)
+	return slices.Compact(epochs)
+}
+
 // Cut returns a part with up to n of the records and keys, and the rest. The lowest offsets come first, and the keys last.
 func (p Part) Cut(n int) (first, rest Part) {
 	records := min(n, p.Records.Len())

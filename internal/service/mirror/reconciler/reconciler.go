@@ -22,6 +22,8 @@ import (
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/protocol/erasing"
+	"github.com/klamm/klamm/internal/protocol/erasure"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/service/mirror/handover"
 	"github.com/klamm/klamm/internal/service/mirror/offsets"
@@ -76,7 +78,8 @@ type Reconciler struct {
 	notStandby atomic.Pointer[failure.Error]
 	// failoverWaiting is what each topic has waited for in the latest attempt at a failover.
 	failoverWaiting atomic.Pointer[map[string]string]
-	copyingCluster  chan struct{} // full during syncCluster, which reads and writes the list of created ACLs
+	erasures        []*erasureFollower // of the source, and of the home
+	copyingCluster  chan struct{}      // full during syncCluster, which reads and writes the list of created ACLs
 
 	// The rest belongs to the goroutine that polls.
 	mover         *offsets.Mover
@@ -102,7 +105,7 @@ type Reconciler struct {
 
 // New returns a reconciler, which needs Run.
 func New(o Options) *Reconciler {
-	return &Reconciler{
+	r := &Reconciler{
 		Options:        o,
 		copyingCluster: make(chan struct{}, 1),
 		pending:        map[bool][]*groupCheckpoint{},
@@ -114,6 +117,11 @@ func New(o Options) *Reconciler {
 		late:           map[string]int64{},
 		marks:          map[mirrors.PartitionID]*progress{},
 	}
+
+	for _, reversed := range []bool{false, true} {
+		r.erasures = append(r.erasures, &erasureFollower{r: r, reversed: reversed, left: map[erasing.ID][]erasure.Part{}})
+	}
+	return r
 }
 
 // Run looks after the mirror until ctx ends.
@@ -125,6 +133,7 @@ func (r *Reconciler) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	running.Go(func() { r.RunFailovers(ctx) })
 	running.Go(func() { r.runSettings(ctx) })
+	running.Go(func() { r.runErasures(ctx) })
 	if r.Definition.Standby {
 		running.Go(func() { r.runCuts(ctx) })
 	} else {
@@ -203,7 +212,10 @@ func (r *Reconciler) poll(ctx context.Context) error {
 
 	clear(r.waiting)
 	r.advanceSteps(ctx, v, isPromotingOrCancelled)
-	r.updateCounterpart(ctx) // before a reversal locks the source's topics
+	r.updateCounterpart(ctx)                             // before a reversal locks the source's topics
+	if len(where(v.topics, in(mirrors.Reversing))) > 0 { // the old originals' erasures count for the last time
+		r.followErasures(ctx)
+	}
 	r.advanceSteps(ctx, v, in(mirrors.Reversing))
 	r.resync(ctx, v)
 	r.correctKeys(ctx, v)

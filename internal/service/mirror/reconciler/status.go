@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/mirrors"
@@ -35,6 +36,8 @@ func (r *Reconciler) loadStatus() {
 	})
 
 	r.listed = r.reported.Listed
+	r.erasures[0].progress.Store(new(r.reported.SourceErasures))
+	r.erasures[1].progress.Store(new(r.reported.HomeErasures))
 	r.groupsReadAt = r.reported.At
 	r.missing = missing{topics: r.reported.MissingTopics, users: r.reported.MissingUsers, usersCompared: r.reported.UsersCompared}
 	for name, t := range r.reported.Topics {
@@ -97,6 +100,7 @@ func (r *Reconciler) status() *mirrors.Status {
 	status.Notes = append(status.Notes, r.counterpartNotes()...)
 	status.Notes = append(status.Notes, r.cutNotes(status, topics)...)
 	status.Notes = append(status.Notes, r.missing.notes()...)
+	status.Notes = append(status.Notes, r.erasureNotes(topics)...)
 	if back := r.wayBack.Load(); back != nil {
 		status.Notes = append(status.Notes, back.Notes...)
 		status.SourceLacks = append(status.SourceLacks, back.Topics...)
@@ -109,6 +113,8 @@ func (r *Reconciler) status() *mirrors.Status {
 	status.MissingUsers = r.missing.users
 	status.UsersCompared = r.missing.usersCompared
 	status.Deliveries = r.deliveries(topics)
+	status.SourceErasures = client.Deref(r.erasures[0].progress.Load())
+	status.HomeErasures = client.Deref(r.erasures[1].progress.Load())
 
 	r.scrub(status)
 	return status
