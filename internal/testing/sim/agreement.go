@@ -59,7 +59,7 @@ func (r *run) checkAgreement() {
 // compareReplicas returns the view that all replicas of a partition agree on.
 func compareReplicas(ctx context.Context, cl *kgo.Client, t kadm.TopicDetail, p kadm.PartitionDetail) (first view, err error) {
 	key := keyOf(t.Topic, p.Partition)
-	byKey := t.IsInternal || t.Topic == kept || t.Topic == accountsTopic || t.Topic == ledgerTopic || t.Topic == lookedTopic
+	byKey := t.IsInternal || slices.Contains([]string{kept, accountsTopic, ledgerTopic, lookedTopic, erasedState}, t.Topic)
 	for i, broker := range p.Replicas {
 		v, err := readReplica(ctx, cl, t, p.Partition, broker)
 		switch {

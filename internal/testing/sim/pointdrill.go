@@ -128,6 +128,11 @@ func (d *pointDrill) restoreAndCompare() error {
 	if d.checkRestoredReplicas(); len(d.problems) > 0 {
 		return errors.New(d.problems[0])
 	}
+	if e := d.old.eraser; e != nil {
+		if err := e.checkRestored(d.restored); err != nil {
+			d.old.problem("%v, from point %s", err, d.choice.Point)
+		}
+	}
 	return errors.Join(d.checkRelay(), d.checkPrefix(d.old.load.topic), d.checkTransactions())
 }
 

@@ -48,6 +48,7 @@ type run struct {
 	accounts *accounts    // nil in runs without an operator
 	tiers    *tiers       // nil in runs without a store
 	relay    *relay       // likewise
+	eraser   *eraser      // nil in runs without erasures
 	thin     *thin        // nil in runs without an operator
 	switched *switched    // nil unless the run has both an operator and a store
 	// degraded says that a copy of the data or a vote was lost, and that the cluster has not been seen in sync since.
@@ -157,6 +158,11 @@ func (r *run) run(length time.Duration) []string {
 			return []string{"no topic: " + err.Error()}
 		}
 	}
+	if r.eraser != nil {
+		if err := r.eraser.prepare(r); err != nil {
+			return []string{"no topic: " + err.Error()}
+		}
+	}
 	if r.operated() {
 		if err := r.prepareOperator(); err != nil {
 			return []string{"no topic: " + err.Error()}
@@ -196,6 +202,9 @@ func (r *run) run(length time.Duration) []string {
 	}
 	if r.relay != nil {
 		sending.Go(func() { r.relay.write(ctx, late, r.load) })
+	}
+	if r.eraser != nil {
+		r.eraser.start(ctx, late, &sending)
 	}
 	if r.switched != nil {
 		sending.Go(func() { r.switched.write(ctx, late, r.load) })
@@ -252,6 +261,7 @@ func (r *run) run(length time.Duration) []string {
 		}
 		r.checkManifests()
 		r.checkSwitchedStart()
+		r.checkErasures()
 		if len(r.problems) == 0 {
 			r.disturb()
 		}
@@ -314,6 +324,9 @@ func (r *run) run(length time.Duration) []string {
 	}
 	if len(r.problems) == 0 {
 		r.stopBalancer()
+	}
+	if r.eraser != nil && len(r.problems) == 0 {
+		r.eraser.finish(r)
 	}
 	if r.switched != nil {
 		r.finishSwitched()

@@ -30,6 +30,7 @@ var (
 	lookedUp  = flag.Bool("lookups", false, "compare lookups by key with scans in all runs")
 	wals      = flag.Bool("wal", false, "give the write-ahead logs a volume of their own in all runs, with no faults but its own")
 	clocks    = flag.Bool("clocks", false, "give the nodes clocks that differ and jump, in all runs")
+	erased    = flag.Bool("erasures", false, "erase records in all runs")
 	small     = flag.Bool("small", false, "set the nodes' limits so low that they are reached, in all runs")
 	keep      = flag.Bool("keep", false, "save histories and logs also when nothing fails")
 )
@@ -92,6 +93,9 @@ func simulate(t *testing.T, seed uint64) {
 	if *small || *only == "" && seed%23%4 == 1 {
 		r.shrinkLimits()
 	}
+	if *erased || !*plain && seed%31%3 == 2 {
+		r.eraser = newEraser(r.load)
+	}
 	if *verbose {
 		r.tell = os.Stderr
 	}
@@ -104,8 +108,8 @@ func simulate(t *testing.T, seed uint64) {
 	}
 	if len(problems) > 0 {
 		t.Logf("the same faults again: make sim SIMTIME=%s SEED=%d SIMFLAGS='-plain=%t -limits=%t -balanced=%t "+
-			"-queues=%t -lookups=%t -tiered=%t -wal=%t -clocks=%t -small=%t -faults=%s'",
-			*eachTime, seed, *plain, *limits, *balanced, *queued, *lookedUp, *tiered, *wals, *clocks, *small, *only)
+			"-queues=%t -lookups=%t -erasures=%t -tiered=%t -wal=%t -clocks=%t -small=%t -faults=%s'",
+			*eachTime, seed, *plain, *limits, *balanced, *queued, *lookedUp, *erased, *tiered, *wals, *clocks, *small, *only)
 	}
 	if len(problems) > 0 || *keep {
 		dir, err := r.save()

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"time"
 
@@ -17,6 +18,10 @@ import (
 
 // Store is an object store that fails, hangs, and completes requests after their callers have given up.
 type Store struct {
+	// Drops selects objects by the end of their keys. The store claims to have written them, and has not. Set it before it is
+	// used. Empty means none.
+	Drops string
+
 	late sync.WaitGroup
 
 	mu      sync.Mutex // guards the fields below, and makes a copy of the objects one of a single moment
@@ -143,7 +148,7 @@ type storeClient struct {
 // Put implements objectstore.Store.
 func (c storeClient) Put(ctx context.Context, key string, body io.ReaderAt, size int64) error {
 	data, err := io.ReadAll(io.NewSectionReader(body, 0, size))
-	if err != nil {
+	if err != nil || c.store.Drops != "" && strings.HasSuffix(key, c.store.Drops) {
 		return err
 	}
 	return c.store.do(ctx, c.machine, true, func(ctx context.Context) error { return c.store.put(ctx, key, data) })

@@ -87,6 +87,9 @@ func (r *run) keepForRestore() {
 		return
 	}
 	if image := r.newestImage(); image != nil {
+		if r.eraser != nil {
+			r.eraser.noteLoss()
+		}
 		r.tiers.promised, r.tiers.lost = image, r.c.Store.snapshot()
 	}
 }
