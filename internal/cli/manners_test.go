@@ -77,6 +77,10 @@ func TestEveryCommandThatPrintsDataTakesEveryForm(t *testing.T) {
 			if path != "topic export" && c.Flags().ShorthandLookup("f") == nil {
 				t.Errorf("klamm %s has no -f", path)
 			}
+		case path == "topic get": // it prints records, and has no range
+			if c.Flags().ShorthandLookup("f") == nil {
+				t.Errorf("klamm %s has no -f", path)
+			}
 		case slices.Contains(printNothing, path):
 		case o == nil || o.Shorthand != "o":
 			t.Errorf("klamm %s has no -o", path)
