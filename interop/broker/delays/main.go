@@ -1,7 +1,8 @@
 //go:build unix
 
 // Command delays tests delay topics with other people's clients, and with many records while the scheduler and the brokers are
-// killed. It runs in the repository's root, and prints a line "ok NAME" or "FAIL NAME: why" for each check.
+// killed. It also adds partitions to a topic while those clients use it. It runs in the repository's root, and prints a line
+// "ok NAME" or "FAIL NAME: why" for each check.
 package main
 
 import (
@@ -85,6 +86,10 @@ func run(ctx context.Context, o options, dir string) (err error) {
 	}
 
 	if err := c.checkClients(ctx); err != nil {
+		return err
+	}
+
+	if err := c.checkGrowth(ctx); err != nil {
 		return err
 	}
 

@@ -176,7 +176,7 @@ var suites = []suite{
 		long: []string{"TOPICS=20000"},
 	},
 	{
-		name: "delays", folder: "broker/delays", seconds: 20, klammOnly: true, aloneWhenLong: true,
+		name: "delays", folder: "broker/delays", seconds: 35, klammOnly: true, aloneWhenLong: true,
 		needs: []*need{newClients, brokerJars},
 		long:  []string{"RECORDS=1000000", "SPREAD=120s", "KILLS=3", "SCALE=true"},
 	},
