@@ -45,6 +45,7 @@ type run struct {
 	revived  *restoration // a topic that is deleted and restored; nil in runs without it
 	queues   *queues      // nil in runs without delayed records and retries
 	lookups  *lookups     // nil in runs without lookups by key
+	grower   *grower      // nil in runs without a topic that grows
 	accounts *accounts    // nil in runs without an operator
 	tiers    *tiers       // nil in runs without a store
 	relay    *relay       // likewise
@@ -163,6 +164,11 @@ func (r *run) run(length time.Duration) []string {
 			return []string{"no topic: " + err.Error()}
 		}
 	}
+	if r.grower != nil {
+		if err := r.grower.prepare(); err != nil {
+			return []string{"no topic: " + err.Error()}
+		}
+	}
 	if r.operated() {
 		if err := r.prepareOperator(); err != nil {
 			return []string{"no topic: " + err.Error()}
@@ -249,6 +255,9 @@ func (r *run) run(length time.Duration) []string {
 	for i := range r.counters {
 		others.Go(func() { r.load.stream(late, 110+i) })
 	}
+	if r.grower != nil {
+		r.grower.start(ctx, late, &sending, &others)
+	}
 	others.Go(func() { r.load.follow(late, 10) })
 	others.Go(func() { r.load.group(ctx, 20) })
 	others.Go(func() { r.load.watch(ctx, 30) })
@@ -306,6 +315,11 @@ func (r *run) run(length time.Duration) []string {
 		}
 		if r.sharers > 0 {
 			r.shared()
+		}
+		if r.grower != nil {
+			for _, problem := range r.grower.finish(late) {
+				r.problem("%s", problem)
+			}
 		}
 		if r.queues != nil {
 			for _, problem := range r.queues.finish(late) {

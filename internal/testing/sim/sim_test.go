@@ -32,6 +32,7 @@ var (
 	clocks    = flag.Bool("clocks", false, "give the nodes clocks that differ and jump, in all runs")
 	erased    = flag.Bool("erasures", false, "erase records in all runs")
 	small     = flag.Bool("small", false, "set the nodes' limits so low that they are reached, in all runs")
+	growing   = flag.Bool("growing", false, "add partitions to a topic with keys, in all runs")
 	keep      = flag.Bool("keep", false, "save histories and logs also when nothing fails")
 )
 
@@ -96,6 +97,9 @@ func simulate(t *testing.T, seed uint64) {
 	if *erased || !*plain && seed%31%3 == 2 {
 		r.eraser = newEraser(r.load)
 	}
+	if *growing || !*plain && *only == "" && seed%29%5 == 3 {
+		r.grower = newGrower(r)
+	}
 	if *verbose {
 		r.tell = os.Stderr
 	}
@@ -108,8 +112,8 @@ func simulate(t *testing.T, seed uint64) {
 	}
 	if len(problems) > 0 {
 		t.Logf("the same faults again: make sim SIMTIME=%s SEED=%d SIMFLAGS='-plain=%t -limits=%t -balanced=%t "+
-			"-queues=%t -lookups=%t -erasures=%t -tiered=%t -wal=%t -clocks=%t -small=%t -faults=%s'",
-			*eachTime, seed, *plain, *limits, *balanced, *queued, *lookedUp, *erased, *tiered, *wals, *clocks, *small, *only)
+			"-queues=%t -lookups=%t -erasures=%t -tiered=%t -wal=%t -clocks=%t -small=%t -growing=%t -faults=%s'",
+			*eachTime, seed, *plain, *limits, *balanced, *queued, *lookedUp, *erased, *tiered, *wals, *clocks, *small, *growing, *only)
 	}
 	if len(problems) > 0 || *keep {
 		dir, err := r.save()
