@@ -9,7 +9,15 @@ import (
 func newGrowths(e environment, data *dataPlane, clients *server.Server) *grow.Engine {
 	connections := func(visit func(grow.Connection)) {
 		clients.Connections(func(c *server.Connection) {
-			visit(grow.Connection{ID: c.ID, Principal: c.Principal, Remote: c.Remote, ClientID: c.ClientID, Since: c.Since, Did: c.Did})
+			visit(grow.Connection{
+				ID:        c.ID,
+				Principal: c.Principal,
+				Remote:    c.Remote,
+				ClientID:  c.ClientID,
+				Software:  c.Software,
+				Since:     c.Since,
+				Did:       c.Did,
+			})
 		})
 	}
 

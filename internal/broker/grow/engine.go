@@ -121,7 +121,7 @@ func (e *Engine) Watching() bool { return e != nil && e.watches.Load() }
 
 // Writing notes records that a client is about to append.
 func (e *Engine) Writing(c *rpc.Call, p *replica.Partition, records []byte) {
-	if w := e.state.Load().growing[p.TopicID()]; w != nil {
+	if w := e.state.Load().growing[p.TopicID()]; w != nil && !isBroker(c.Conn.Client) {
 		w.writing(c, p, records)
 	}
 }

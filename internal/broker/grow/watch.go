@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 )
 
@@ -29,6 +30,7 @@ type Connection struct {
 	Principal auth.Principal
 	Remote    net.Addr
 	ClientID  string
+	Software  rpc.ClientSoftware
 	Since     time.Time
 	Did       *rpc.Activity
 }
@@ -79,8 +81,15 @@ func newWatch(t *metadata.Topic, now time.Time) *watch {
 
 func clientOf(principal auth.Principal, remote net.Addr, id string) Client {
 	host, _, _ := net.SplitHostPort(addressOf(remote)) // without a port, all clients of the listener share the empty host
+	if net.ParseIP(host).IsLoopback() {                // one client may use both IPv4 and IPv6 there
+		host = "localhost"
+	}
+
 	return Client{Principal: principal.String(), Host: host, ID: strings.Clone(id)}
 }
+
+// isBroker reports whether a connection is another broker's. It writes dead letters by partition, and never asks for metadata.
+func isBroker(software rpc.ClientSoftware) bool { return software.Name == wire.NodeSoftware }
 
 func addressOf(remote net.Addr) string {
 	if remote == nil {
@@ -184,7 +193,7 @@ func (w *watch) update(connections func(visit func(Connection))) {
 	open := map[uint64]bool{}
 	connections(func(c Connection) {
 		open[c.ID] = true
-		if c.Did.MayHaveProduced(w.topic) {
+		if c.Did.MayHaveProduced(w.topic) && !isBroker(c.Software) {
 			w.noteOpen(c)
 		}
 	})

@@ -131,7 +131,7 @@ func (h *Harm) AskToChange(a *App, names ...string) error {
 
 	f.What = "nothing was changed"
 	if f.Why == needsConfirmation {
-		f.Why = "a change that loses records needs confirmation"
+		f.Why = "a change that loses records or their order needs confirmation"
 	}
 	return f
 }

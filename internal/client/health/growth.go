@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/protocol/growth"
 )
@@ -31,7 +32,10 @@ func judgeHeldPartitions(all []growth.Status, now time.Time) []Result {
 		return nil
 	}
 
-	result := Result{Check: HeldPartitions, Status: statusOK, Detail: strings.Join(client.Map(all, topics.HeldText), "\n")}
+	summary := "the new partitions of " + humanize.Some(client.Map(all, func(s growth.Status) string { return s.Topic }), 3, "more") + " are held"
+	lines := append([]string{summary}, client.Map(all, topics.HeldText)...)
+
+	result := Result{Check: HeldPartitions, Status: statusOK, Detail: strings.Join(lines, "\n")}
 	for _, s := range all {
 		if topics.IsStalled(s, now) {
 			result.Status = StatusWarning

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/explain"
@@ -19,8 +20,10 @@ import (
 	"github.com/klamm/klamm/internal/client/queues"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/kafka/sharemember"
 	"github.com/klamm/klamm/internal/protocol/growth"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
 // The tests of package grow are here, because it relies on the lag of groups. Their time is virtual.
@@ -355,5 +358,148 @@ func TestAnOrderedQueueGrowsOnlyInOrder(t *testing.T) {
 		if err != nil || !slices.Equal(order, []int32{0, 0, 0, 1}) {
 			f.Errorf("the jobs came from the partitions %v (%v)", order, err)
 		}
+	})
+}
+
+func TestFollowersHoldPartitionsToo(t *testing.T) {
+	onThreeNodes(t, 3, func(f fixture) {
+		f.write("t", 0)
+		f.commit("connect-sink", 0, 0, 0)
+		f.grow("t", 6)
+		f.cluster.InSync(f, "t")
+		f.write("t", 3)
+
+		expectOnAllReplicas := func(shown bool) {
+			f.Helper()
+			time.Sleep(15 * time.Second) // an idle follower learns the high watermark late
+
+			detail, err := topics.FindOne(f.Context(), f.cl, "t")
+			f.must(err)
+			wanted := kmsg.NewFetchRequestTopicPartition()
+			wanted.Partition, wanted.PartitionMaxBytes = 3, 1<<20
+
+			for _, broker := range detail.Partitions[3].Replicas {
+				q := kmsg.NewPtrFetchRequest()
+				q.Topics = []kmsg.FetchRequestTopic{{Topic: "t", TopicID: detail.ID, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
+				a, err := q.RequestWith(f.Context(), f.cl.Broker(int(broker)))
+				f.must(err)
+
+				if p := a.Topics[0].Partitions[0]; p.ErrorCode != 0 || p.HighWatermark != 1 || len(p.RecordBatches) > 0 != shown {
+					f.Errorf("broker %d answers %+v, want records: %t", broker, p, shown)
+				}
+			}
+		}
+
+		expectOnAllReplicas(false)
+		f.commit("connect-sink", 1)
+		expectOnAllReplicas(true)
+	})
+}
+
+func TestARestoredTopicStillHoldsItsPartitions(t *testing.T) {
+	onThreeNodes(t, 3, func(f fixture) {
+		f.write("t", 0)
+		f.commit("connect-sink", 0, 0, 0)
+		f.grow("t", 6)
+		f.expectHeld(2*time.Second, "t", []int32{3}, "connect-sink")
+
+		_, err := f.cl.Admin.DeleteTopic(f.Context(), "t")
+		f.must(err)
+		f.expectHeld(time.Second, "t", nil, "")
+
+		q := kmsg.NewPtrCreateTopicsRequest()
+		q.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: -1, ReplicationFactor: -1}}
+		q.Topics[0].UnknownTags.Set(tagged.RestoreFrom, []byte("t"))
+		a, err := q.RequestWith(f.Context(), f.cl)
+		f.must(err)
+		f.must(kerr.ErrorForCode(a.Topics[0].ErrorCode))
+
+		f.expectHeld(20*time.Second, "t", []int32{3}, "connect-sink")
+	})
+}
+
+func TestAClientCannotTakeTheStepOfABroker(t *testing.T) {
+	onThreeNodes(t, 3, func(f fixture) {
+		f.write("t", 0)
+		f.commit("connect-sink", 0, 0, 0)
+		f.grow("t", 6)
+		f.expectHeld(2*time.Second, "t", []int32{3}, "connect-sink")
+
+		step, _ := controller.GrowthStep(f.cluster.Nodes[1].Run().Metadata().Topic("t"), nil).Tags.Field(tagged.GrowthStep)
+		q := kmsg.NewPtrCreatePartitionsRequest()
+		q.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 6}}
+		q.UnknownTags.Set(tagged.GrowthStep, step)
+		_, err := q.RequestWith(f.Context(), f.cl)
+		f.must(err)
+
+		f.expectHeld(time.Second, "t", []int32{3}, "connect-sink")
+	})
+}
+
+func TestABatchThatLingersUntilAfterTheOpeningKeepsItsPlace(t *testing.T) {
+	onThreeNodes(t, 3, func(f fixture) {
+		shop := f.connect(kgo.ClientID("shop"), kgo.ManualFlushing(), kgo.MetadataMaxAge(5*time.Second))
+		send := func(partition int32, value string) {
+			shop.Produce(f.Context(), &kgo.Record{Topic: "t", Partition: partition, Value: []byte(value)}, nil)
+		}
+		f.commit("reader", 0, 0, 0)
+		reader := f.member("reader", kgo.MetadataMaxAge(5*time.Second))
+
+		var got []string
+		readFor := func(length time.Duration) {
+			ctx, cancel := context.WithTimeout(f.Context(), length)
+			defer cancel()
+
+			for ctx.Err() == nil {
+				reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
+				_ = reader.CommitUncommittedOffsets(ctx) // a rebalance may refuse it
+			}
+		}
+
+		send(0, "first")
+		f.must(shop.Flush(f.Context()))
+		readFor(time.Second)
+
+		send(0, "waiting")
+		f.grow("t", 6)
+		readFor(15 * time.Second)
+		f.expectHeld(0, "t", nil, "")
+
+		reader.PauseFetchPartitions(map[string][]int32{"t": {0}})
+		send(3, "last")
+		f.must(shop.Flush(f.Context()))
+		readFor(20 * time.Second)
+
+		reader.ResumeFetchPartitions(map[string][]int32{"t": {0}})
+		readFor(2 * time.Minute)
+		if want := []string{"first", "waiting", "last"}; !slices.Equal(got, want) {
+			f.Errorf("the group got %q, want %q", got, want)
+		}
+	})
+}
+
+func TestBrokersThatWriteDeadLettersAreNotAwaited(t *testing.T) {
+	onThreeNodes(t, 3, func(f fixture) {
+		spec := queues.Spec{Partitions: 3, Replicas: 3, Group: map[string]string{queues.KeyDeadTopic: "dlq.q"}}
+		f.cluster.CreateTopic(f, "dlq.q", 1, 3, "errors.deadletterqueue.group.enable=true")
+		_, err := queues.Create(f.Context(), f.cl, "q", spec)
+		f.must(err)
+		f.cluster.InSync(f, "q")
+		f.write("q", 0, 1, 2)
+
+		_, err = queues.Work(f.Context(), f.connect(sharemember.ClientOption()), "q", queues.WorkOptions{
+			Parallel: 1,
+			Limit:    3,
+			Note:     f.Logf,
+			Handle:   func(*kgo.Record) (sharemember.Verdict, error) { return sharemember.Reject, nil },
+		})
+		f.must(err)
+		f.cluster.Until(f, "the dead letters are written", func(ctx context.Context) bool {
+			ends, _ := f.cl.Admin.ListEndOffsets(ctx, "dlq.q")
+			return ends["dlq.q"][0].Offset == 3
+		})
+
+		f.grow("dlq.q", 2)
+		f.expectHeld(2*time.Second, "dlq.q", nil, "")
 	})
 }
