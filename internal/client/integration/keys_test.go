@@ -173,6 +173,8 @@ func TestTypedKeysFindTheirRecords(t *testing.T) {
 		{"empty", "", "", []*kgo.Record{{}, {Key: []byte{}}}, []int64{1}},
 		{"json", `{"id": 1}`, "", []*kgo.Record{plain([]byte(`{"id":1}`)), plain([]byte(`{"id": 1}`))}, []int64{0, 1}},
 		{"envelope", `{"id": 1}`, "", []*kgo.Record{plain([]byte(envelope + `{"id":2}}`)), plain([]byte(envelope + `{"id":1}}`))}, []int64{1}},
+		{"member", "a", "", []*kgo.Record{plain([]byte(`{"c":"b"}`)), plain([]byte(`{"c":"a"}`))}, []int64{1}},
+		{"mixed", "a", "", []*kgo.Record{plain([]byte("a")), plain([]byte(`{"c":"a"}`))}, []int64{0}},
 		{"number", "-2", "int16", []*kgo.Record{plain([]byte("-2")), plain([]byte{0xff, 0xfe})}, []int64{1}},
 		{"evolved", `{"id":1}`, "", []*kgo.Record{plain(first, []byte{2}), plain(second, []byte{2, 0}), plain(second, []byte{2, 2})}, []int64{0, 1}},
 		{"named", "ab", "", []*kgo.Record{plain(byName, []byte("\x04ab")), plain(byName, []byte("\x04ac"))}, []int64{0}},

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -45,7 +46,7 @@ type EncoderOptions struct {
 type Encoder struct {
 	format    string
 	hasSample bool
-	envelopes []string    // what Connect's JSON converter has put before the keys
+	envelopes []string    // what comes before a key that is the last member of a JSON object
 	schemas   *keySchemas // nil if the keys have none
 }
 
@@ -61,14 +62,21 @@ func NewEncoder(ctx context.Context, cl *client.Client, topic string, o EncoderO
 
 	e := &Encoder{}
 	schemas := newKeySchemas(topic, o)
+	members := map[string]bool{}
 	err := sample(ctx, cl, topic, func(r *kgo.Record) error {
 		e.hasSample = true
+		members[onlyMember(r.Key)] = true
 		e.noteEnvelope(r.Key)
 		schemas.note(r)
 		return nil
 	})
 	if err != nil {
 		return nil, err
+	}
+
+	// If all keys are objects with the same one member, as those of a view can be, its value stands for the key.
+	if len(members) == 1 && !members[""] {
+		e.envelopes = slices.AppendSeq(e.envelopes, maps.Keys(members))
 	}
 
 	if schemas.seemUsed {
@@ -154,6 +162,21 @@ func (e *Encoder) noteEnvelope(key []byte) {
 	if bytes.HasPrefix(key, []byte(envelope)) && !slices.Contains(e.envelopes, envelope) {
 		e.envelopes = append(e.envelopes, envelope)
 	}
+}
+
+// onlyMember returns what comes before the value in a JSON object with one member, and otherwise "".
+func onlyMember(key []byte) string {
+	var members map[string]json.RawMessage
+	if !bytes.HasPrefix(key, []byte(`{"`)) || json.Unmarshal(key, &members) != nil || len(members) != 1 {
+		return ""
+	}
+
+	for _, value := range members {
+		if before, ok := bytes.CutSuffix(key, append(value, '}')); ok {
+			return string(before)
+		}
+	}
+	return ""
 }
 
 // sample passes some of the first and of the last records with a key to each.
