@@ -64,7 +64,7 @@ const ofTopics: Use[] = [
   },
   {
     source: 'topics/Resize', path: '/topics/orders/partitions', button: 'Add partitions',
-    fill: { 'Partitions in all': '3' }, state: fields('topic list', 'name', 'partitions'),
+    fill: { 'Partitions in all': '4' }, state: fields('topic list', 'name', 'partitions'),
   },
   {
     source: 'topics/Trim', arrange: output('seq 10 | klamm produce orders -p 0'), path: '/topics/orders/partitions',
