@@ -24,6 +24,8 @@ type hiddenRecords struct {
 	ids []erasing.ID
 	// older are the records that this log has for the erased keys, while they are being removed.
 	older erasure.Set
+	// lastDelete is the offset of the last tombstone that an erasure has appended, or 0.
+	lastDelete int64
 }
 
 func (h *hiddenRecords) get() erasure.Set {
@@ -33,8 +35,9 @@ func (h *hiddenRecords) get() erasure.Set {
 	return erasure.Set{}
 }
 
-// list hides the records that some erasures have in a partition, instead of the previous ones.
-func (h *hiddenRecords) list(all []*erasing.Erasure, partition int32) {
+// follow takes over what the erasures mean for a partition now.
+func (h *hiddenRecords) follow(l *erasureList, topic *metadata.Topic, index int32) {
+	all, lastDelete := l.of(topic, index)
 	var ids []erasing.ID
 	for _, e := range all {
 		ids = append(ids, e.ID)
@@ -42,15 +45,15 @@ func (h *hiddenRecords) list(all []*erasing.Erasure, partition int32) {
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if slices.Equal(ids, h.ids) {
+	if slices.Equal(ids, h.ids) && lastDelete == h.lastDelete {
 		return
 	}
 
 	var records []erasure.Record
 	for _, e := range all {
-		records = append(records, e.Part(partition).Records.Records()...)
+		records = append(records, e.Part(index).Records.Records()...)
 	}
-	h.ids = ids
+	h.ids, h.lastDelete = ids, lastDelete
 	h.listed.Store(new(erasure.NewSet(records...)))
 	h.publish()
 }
@@ -74,10 +77,12 @@ func (h *hiddenRecords) shareWithCopy() {
 // and then forgets it: in the other order, both loads could miss it.
 func (h *hiddenRecords) publish() {
 	all := h.get().Union(h.older)
-	if to := h.log.destination.Load(); to != nil {
-		to.log.SetErased(all)
+	for _, at := range []*place{h.log.destination.Load(), h.log.at.Load()} {
+		if at != nil {
+			at.log.SetErased(all)
+			at.log.Compactor().PurgeOnTime(h.lastDelete)
+		}
 	}
-	h.log.current().SetErased(all)
 }
 
 // erasureList knows which erasures the replicas have to hide. Set.observing guards it.
@@ -87,36 +92,40 @@ type erasureList struct {
 	applied map[erasing.ID]bool
 	// hidden has the erasures by the ids that their topics had at the time.
 	hidden map[metadata.PartitionID][]*erasing.Erasure
+	// deletes has, in the same way, the last tombstone that any erasure has appended.
+	deletes map[metadata.PartitionID]int64
 }
 
-// of returns the erasures that a partition has to hide.
-func (l *erasureList) of(topic *metadata.Topic, index int32) (all []*erasing.Erasure) {
-	if len(l.hidden) == 0 {
-		return nil
+// of returns the erasures that a partition has to hide, and the last of their tombstones.
+func (l *erasureList) of(topic *metadata.Topic, index int32) (all []*erasing.Erasure, lastDelete int64) {
+	if len(l.hidden)+len(l.deletes) == 0 {
+		return nil, 0
 	}
 
-	for _, id := range append(topic.Origin.IDs(), topic.ID) {
-		all = append(all, l.hidden[metadata.PartitionID{Topic: id, Index: index}]...)
+	for _, topicID := range append(topic.Origin.IDs(), topic.ID) {
+		id := metadata.PartitionID{Topic: topicID, Index: index}
+		all, lastDelete = append(all, l.hidden[id]...), max(lastDelete, l.deletes[id])
 	}
-	return all
+	return all, lastDelete
 }
 
 // hideErased brings the open replicas in line with the erasures of an image. s.observing is held.
 func (s *Set) hideErased(image *metadata.Image) {
 	list := &s.erasures
 	before := list.hidden
-	list.hidden = map[metadata.PartitionID][]*erasing.Erasure{}
+	list.hidden, list.deletes = map[metadata.PartitionID][]*erasing.Erasure{}, map[metadata.PartitionID]int64{}
 
 	applied := map[erasing.ID]bool{}
 	for e := range image.Erasures() {
 		applied[e.ID] = list.applied[e.ID]
-		if e.Done() && applied[e.ID] {
-			continue
-		}
-
 		for _, part := range e.Parts {
 			id := metadata.PartitionID{Topic: wire.UUID(e.TopicIDs[0]), Index: part.Partition}
-			list.hidden[id] = append(list.hidden[id], e)
+			if part.Keys.Len() > 0 {
+				list.deletes[id] = max(list.deletes[id], part.Keys.End())
+			}
+			if !e.Done() || !applied[e.ID] {
+				list.hidden[id] = append(list.hidden[id], e)
+			}
 		}
 	}
 	list.applied = applied
@@ -129,7 +138,7 @@ func (s *Set) hideErased(image *metadata.Image) {
 				continue
 			}
 			if p, err := s.PartitionByID(topic.ID, id.Index); err == nil {
-				p.hidden.list(list.of(topic, id.Index), id.Index)
+				p.hidden.follow(list, topic, id.Index)
 			}
 		}
 	}

@@ -311,7 +311,7 @@ func (s *Set) open(m *metadata.Topic, index int32, home *commitlog.Dir, opts com
 	defer p.mu.Unlock()
 	b := l.Bounds()
 	p.log.at.Store(&place{l, home})
-	p.hidden.list(s.erasures.of(m, index), index)
+	p.hidden.follow(&s.erasures, m, index)
 	p.state = isr.New(s.cfg.NodeID, min(b.HighWatermark, b.End), s.cfg.MaxLag)
 	p.state.Raise(b.Start) // the journal that remembers the high watermark may be lost
 	p.state.SetMinISR(int(opts.MinInsyncReplicas))

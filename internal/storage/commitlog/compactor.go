@@ -24,6 +24,7 @@ type LogCompactor struct {
 	txns    *txnIndex
 	cleaned cleanState
 	floor   floor
+	prompt  promptPurge
 }
 
 // cleanState says how far compaction has come in a log.
@@ -147,15 +148,16 @@ func (lc *LogCompactor) cleanable(now int64) cleanable {
 	}
 
 	segs := lc.store.segs
-	c.choose(segs, lc.final(), o, now)
-	c.tombstones = len(c.segs) > 0 && c.from <= c.to && lc.cleaned.tombstonesDue(o, now)
+	due := lc.prompt.hasten(o)
+	c.choose(segs, lc.final(), due, now)
+	c.tombstones = len(c.segs) > 0 && c.from <= c.to && lc.cleaned.tombstonesDue(due, now)
 
 	for i, s := range segs {
 		if segs.endOf(i, lc.store.end) > c.from {
 			c.overdue = max(c.overdue, s.compactionDelay(o, now))
 		}
 	}
-	if s := segs.last(); s != nil && s.dueForCompaction(o, now) {
+	if s := segs.last(); s != nil && s.dueForCompaction(due, now) {
 		c.seal = s
 	}
 	return c
@@ -169,6 +171,7 @@ func (lc *LogCompactor) noteCleaned(to, ms, horizon int64, truncations uint32) {
 
 	if lc.store.truncations == truncations && to <= lc.floorLimit() {
 		lc.cleaned.to, lc.cleaned.at, lc.cleaned.horizon = to, ms, horizon
+		lc.prompt.noteCleaned(lc.opts.Load(), to, ms, horizon)
 		lc.store.stale = true
 	}
 }

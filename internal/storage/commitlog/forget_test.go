@@ -214,6 +214,35 @@ func TestAQuietLogIsCompactedOnTimeAndThenLeftAlone(t *testing.T) {
 	})
 }
 
+func TestTheTombstoneOfAnErasureLeavesAQuietLog(t *testing.T) {
+	change := func(o *Options) {
+		o.Compact, o.Delete = true, false
+		o.DeleteRetentionMs = time.Hour.Milliseconds()
+	}
+	inBubble(t, checkInterval, change, func(m *markedLog, _ *Cleaner) {
+		const name = "a customer's name"
+		m.deleteKey(name)
+		m.Compactor().PurgeOnTime(m.Bounds().End - 1)
+
+		time.Sleep(time.Hour)
+		if len(filesWith(m.mem, ".", name)) == 0 {
+			m.t.Error("the tombstone has gone before its retention")
+		}
+
+		time.Sleep(time.Hour + untilGone)
+		if found := filesWith(m.mem, ".", name); len(found) > 0 {
+			m.t.Errorf("the key is in %v", found)
+		}
+
+		cleaned := m.Compactor().Dirt().Cleaned
+		m.deleteKey("another")
+		time.Sleep(4 * time.Hour)
+		if m.Compactor().Dirt().Cleaned != cleaned {
+			m.t.Error("the log is still cleaned early")
+		}
+	})
+}
+
 // wantAllOf wants the log to have just the records at these offsets.
 func (m *markedLog) wantAllOf(offsets ...int64) {
 	m.t.Helper()
