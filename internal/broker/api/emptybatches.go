@@ -11,8 +11,8 @@ import (
 //   - kafka-go, up to at least 0.4.51, panics at two empty batches in a row. If an answer has a single one and nothing else, it
 //     goes back to offset 1, and delivers the partition again.
 //
-// So a consumer gets no two in a row, and an answer has only an empty one if no record follows. That one lets a consumer
-// reach the end of the partition, which Kafka Streams and Connect wait for.
+// So a consumer gets no two in a row, and an answer has only an empty one if no record follows, or none is in memory. That one
+// lets a consumer reach the end of the partition, which Kafka Streams and Connect wait for.
 
 const (
 	// oldestEmptyFetch is the first version of Fetch whose answer may consist of an empty batch. kafka-go uses earlier ones. Their
@@ -38,8 +38,19 @@ func (f *fetch) avoidEmptyBatches(p *replica.Partition, out *replica.ReadResult)
 	q.FileRanges, q.FetchedEpoch = false, -1
 	q.MaxBytes = min(q.MaxBytes, emptyStep)
 
-	from, atEnd, err := skipEmptyBatches(p, q, out)
-	if err != nil || out.Loading {
+	var ahead replica.ReadResult
+	defer ahead.Data.Release()
+
+	from, atEnd, err := skipEmptyBatches(p, q, &ahead)
+	switch {
+	case ahead.Loading && out.Remote && f.version >= oldestEmptyFetch:
+		// To wait would need two uploaded chunks in the cache at once, and in a full cache they can displace each other for ever.
+		// With the empty batch most clients move on, and the others repeat their fetch.
+		data.DropEmptyRuns()
+		return nil
+	case err != nil || ahead.Loading:
+		data.Clear(f.query.Offset)
+		out.Aborted, out.Loading = nil, ahead.Loading
 		return err
 	}
 

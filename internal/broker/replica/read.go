@@ -28,8 +28,6 @@ type ReadQuery struct {
 
 	// Class is how the read is scheduled if it needs the disk. With the zero value, it does not wait for a turn.
 	Class iosched.Class
-
-	emptySteps int // see readRemote
 }
 
 // ReadResult is the result of one read. It can be reused after Data.Release.

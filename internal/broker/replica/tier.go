@@ -86,22 +86,8 @@ func (p *Partition) readRemote(q *ReadQuery, b commitlog.Bounds, tier *metadata.
 	if errors.Is(err, code.CorruptMessage) && (!p.leads() || p.Outdated(time.Now())) {
 		return code.NotLeaderOrFollower // the object may have been replaced since this broker last heard of it
 	}
-	if err != nil || !out.Data.OnlyEmptyBatches() || out.Data.NextOffset() >= q.limit(b) {
-		return err
-	}
-
-	// Some consumers stall on a response with only empty batches; see emptybatches.go in package api. With the usual size of a
-	// fetch, each step passes over ten thousand of them.
-	next := *q
-	next.Offset, next.FetchedEpoch = out.Data.NextOffset(), -1
-	if next.emptySteps++; next.emptySteps > maxEmptySteps {
-		return nil
-	}
-	return p.Read(&next, out)
+	return err
 }
-
-// maxEmptySteps limits how often a read of uploaded records goes on after it has found only empty batches.
-const maxEmptySteps = 128
 
 var errTierUnknown = errors.New("the leader has uploaded records that this broker's metadata does not list yet")
 

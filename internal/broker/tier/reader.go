@@ -67,7 +67,6 @@ func (r *reader) Read(p *replica.Partition, tier *metadata.Tier, q *replica.Read
 	if err := r.hideErased(p, &out.Data); err != nil {
 		return r.report(p, err)
 	}
-	out.Data.DropEmptyRuns()
 
 	first, next := out.Data.FirstOffset(), out.Data.NextOffset()
 	if q.Committed {

@@ -23,12 +23,6 @@ func (s *Slice) FirstWithRecords() (offset int64, found bool) {
 	return offset, found
 }
 
-// OnlyEmptyBatches reports whether a slice in memory has batches, and none of them has a record.
-func (s *Slice) OnlyEmptyBatches() bool {
-	_, found := s.FirstWithRecords()
-	return len(s.b) > 0 && !found
-}
-
 // Clear makes it the result of a read that has found nothing before offset next.
 func (s *Slice) Clear(next int64) {
 	s.Release()
