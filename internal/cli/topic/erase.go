@@ -275,15 +275,19 @@ func (e *eraseCommand) apply(ctx context.Context, cl *client.Client, results []e
 		if err != nil {
 			return err
 		}
-		if err := erasures.AwaitHidden(ctx, cl, request, id); err != nil {
-			return err
-		}
-
 		last, results[i].Request = id, request
-		e.a.Say("erased %s from topic %s", humanize.Count(r.Records, "record"), r.Topic)
 	}
 	if last == 0 {
 		return nil
+	}
+
+	if err := erasures.AwaitHidden(ctx, cl, request, last); err != nil {
+		return err
+	}
+	for _, r := range results {
+		if r.Request != "" {
+			e.a.Say("erased %s from topic %s", humanize.Count(r.Records, "record"), r.Topic)
+		}
 	}
 
 	if *e.wait {
