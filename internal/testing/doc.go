@@ -17,6 +17,7 @@
 //   - shoppb: generated Protobuf messages for the tests of the serdes (shop/order.proto)
 //   - guide: checks that the Go code in the manual is code that tests run, and runs the programs for plain
 //     Kafka clients (guide.go)
+//   - remains: finds what is left of records in files, compressed or not (remains.go)
 //   - mutate: the seeds of fuzz targets, varied in the same way in every test run (mutate.go)
 //   - seeds: the seed of a random test, which only `make long` changes (seeds.go)
 //   - skew: wall clocks that are wrong and jump, while monotonic time goes on (skew.go)

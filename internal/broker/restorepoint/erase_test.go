@@ -3,8 +3,6 @@ package restorepoint_test
 import (
 	"bytes"
 	"fmt"
-	"math"
-	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -17,8 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/erasing"
 	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
-	"github.com/klamm/klamm/internal/storage/disk"
-	"github.com/klamm/klamm/internal/testing/testcluster"
+	"github.com/klamm/klamm/internal/testing/remains"
 )
 
 // secret is in every value that these tests erase. Those values begin with the letter of the key s.
@@ -61,31 +58,12 @@ func (w *world) copies(request string) (all []string) {
 	return all
 }
 
-// filesWithSecret returns the files of all nodes that have the secret.
-func (w *world) filesWithSecret() (found []string) {
-	var walk func(n *testcluster.Node, dir string)
-	walk = func(n *testcluster.Node, dir string) {
-		entries, _ := n.Disk.List(dir) // it may just have been removed
-		for _, e := range entries {
-			name := path.Join(dir, e.Name())
-			if e.IsDir() {
-				walk(n, name)
-			} else if data, _ := disk.ReadFile(n.Disk, name, math.MaxInt32); bytes.Contains(data, []byte(secret)) {
-				found = append(found, fmt.Sprint(n.ID, ":", name))
-			}
-		}
-	}
-
-	for _, n := range w.Nodes {
-		walk(n, "/")
-	}
-	return found
-}
-
 func (w *world) expectNoFileWithSecret() {
 	w.t.Helper()
-	if found := w.filesWithSecret(); len(found) > 0 {
-		w.t.Errorf("these files have erased records: %v", found)
+	for _, n := range w.Nodes {
+		if found := remains.FilesWith(n.Disk, ".", secret); len(found) > 0 {
+			w.t.Errorf("these files of node %d have erased records: %v", n.ID, found)
+		}
 	}
 }
 
@@ -135,6 +113,9 @@ func TestErasedRecordsLeaveAllNodesTheTierAndThePoints(t *testing.T) {
 	w.upload("tiered", 0)
 	w.writeMixed("tiered", 0)
 	w.InSync(t, "plain")
+	if len(remains.FilesWith(w.Nodes[3].Disk, ".", secret)) == 0 {
+		t.Fatal("the search finds nothing before the erasure")
+	}
 
 	want := [][]string{withoutSecret(w.read("plain", 0)), withoutSecret(w.read("plain", 1)), withoutSecret(w.read("tiered", 0))}
 	expect := func(w *world) {

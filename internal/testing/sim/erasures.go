@@ -8,7 +8,6 @@ import (
 	"maps"
 	"math"
 	"math/rand/v2"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -23,9 +22,8 @@ import (
 	"github.com/klamm/klamm/internal/client/erasures"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/protocol/erasing"
-	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/tagged"
-	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/testing/remains"
 )
 
 const (
@@ -301,59 +299,26 @@ func (e *eraser) checkDisks(r *run) error {
 	}
 	e.mu.Unlock()
 
+	var found error
 	for _, m := range r.c.Running() {
-		for name, data := range filesOf(m.disk, "") {
+		remains.Files(m.disk, ".", func(name string, data []byte) {
 			for _, marker := range markersIn(data) {
 				if done[marker] && image.Broker(m.ID) != nil {
-					return fmt.Errorf("erased-on-disk: the erasure of %s is done, and %s has it in %s", marker, m.Name, name)
+					found = fmt.Errorf("erased-on-disk: the erasure of %s is done, and %s has it in %s", marker, m.Name, name)
 				}
 			}
-		}
+		})
 	}
-	return nil
+	return found
 }
 
-// filesOf returns the contents of all files below a directory.
-func filesOf(fs disk.FS, dir string) map[string][]byte {
-	files := map[string][]byte{}
-	entries, _ := fs.List(path.Join(".", dir)) // it may just have been removed
-	for _, entry := range entries {
-		name := path.Join(dir, entry.Name())
-		if entry.IsDir() {
-			maps.Copy(files, filesOf(fs, name))
-		} else {
-			files[name], _ = disk.ReadFile(fs, name, math.MaxInt32)
-		}
-	}
-	return files
-}
-
-var diskCodecs = sync.OnceValue(func() *record.Codecs { return record.NewCodecs(1) })
-
-// markersIn returns the markers in some bytes, and in every intact batch that begins anywhere in them.
+// markersIn returns the markers in some bytes, compressed or not.
 func markersIn(data []byte) (found []string) {
-	note := func(text []byte) {
+	remains.Texts(data, func(text []byte) {
 		if bytes.Contains(text, []byte("<erased")) {
 			found = append(found, markerPattern.FindAllString(string(text), -1)...)
 		}
-	}
-	note(data)
-
-	const magicAt, magic = 16, 2
-	for at := 0; at+record.HeaderSize < len(data); at++ {
-		skip := bytes.IndexByte(data[at+magicAt:], magic)
-		if skip < 0 {
-			break
-		}
-
-		at += skip
-		if b, _, err := record.Next(data[at:]); err == nil && b.Codec() != record.None && b.Check() == nil {
-			_ = b.Each(diskCodecs(), record.MinOutputLimit, func(r record.Record) error {
-				note(r.Value)
-				return nil
-			})
-		}
-	}
+	})
 	return found
 }
 

@@ -172,6 +172,9 @@ var suites = []suite{
 		long:  []string{"STORES=minio seaweedfs azurite", "ROUNDS=4", "OUTAGE=8s", "OBJECTS=2100", "POINTS=5"},
 	},
 	{
+		name: "erasure", folder: "broker/erasure", seconds: 60, klammOnly: true,
+	},
+	{
 		name: "many-topics", folder: "broker/many-topics", seconds: 20, klammOnly: true, aloneWhenLong: true,
 		long: []string{"TOPICS=20000"},
 	},
