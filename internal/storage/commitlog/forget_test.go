@@ -221,6 +221,7 @@ func TestTheTombstoneOfAnErasureLeavesAQuietLog(t *testing.T) {
 	}
 	inBubble(t, checkInterval, change, func(m *markedLog, _ *Cleaner) {
 		const name = "a customer's name"
+		m.add(3)
 		m.deleteKey(name)
 		m.Compactor().PurgeOnTime(m.Bounds().End - 1)
 
