@@ -114,6 +114,8 @@ func (api *erasureAPI) list(c *rpc.Call, f *erasing.Filter, answer *erasing.Answ
 	image := api.controller.feed.Image()
 	answer.Latest, answer.Forgotten = image.LatestErasure(), image.ForgottenErasure()
 
+	isOperator := api.sees(c, auth.Describe, auth.Cluster, auth.ClusterName)
+
 	slices.Sort(f.Topics)
 	index, records := image.ErasureIndex(), 0
 	for e := range image.Erasures() {
@@ -129,7 +131,7 @@ func (api *erasureAPI) list(c *rpc.Call, f *erasing.Filter, answer *erasing.Answ
 
 		// The digests of keys would tell whoever guesses a key that it was there.
 		mayRead := api.sees(c, auth.Read, auth.Topic, name)
-		if !mayRead && !api.sees(c, auth.Delete, auth.Topic, name) {
+		if !mayRead && !api.sees(c, auth.Delete, auth.Topic, name) && !(isOperator && api.sees(c, auth.Describe, auth.Topic, name)) {
 			continue
 		}
 		if f.WithRecords && mayRead {

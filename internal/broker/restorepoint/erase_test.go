@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/erasures"
+	"github.com/klamm/klamm/internal/client/erasures/copies"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/protocol/erasing"
 	"github.com/klamm/klamm/internal/protocol/points"
@@ -49,7 +50,7 @@ func (w *world) awaitErased() {
 // copies returns the kinds and names of what may still have the records of a request.
 func (w *world) copies(request string) (all []string) {
 	w.t.Helper()
-	described, _, err := erasures.Describe(w.ctx, w.commands(), erasing.Filter{Request: request}, "")
+	described, _, err := copies.Describe(w.ctx, w.commands(), erasing.Filter{Request: request}, "")
 	w.must(err)
 
 	for _, c := range described[0].Copies {

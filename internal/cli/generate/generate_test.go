@@ -97,6 +97,7 @@ func TestEachCheckOfHealthHasAnAlertOrAReason(t *testing.T) {
 		health.Balancer: "a stalled move stops no client; its causes, such as a full disk or a lost node, have " +
 			"their own alerts",
 		health.Scrubs:        "a late scrub or a past repair stops no client, and KlammDamagedRecords fires while damage lasts",
+		health.Erasures:      "an erasure waits for nodes, disks and the store, whose failures have their own alerts",
 		health.FeatureLevels: "an operator leaves the levels low on purpose, for as long as a rollback must be possible",
 		health.WALDirs:       "a node abandons a failed volume and keeps working; KlammSlowRequests fires when clients notice",
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -22,7 +21,6 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/keys"
 	"github.com/klamm/klamm/internal/client/match"
-	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/protocol/erasing"
@@ -146,13 +144,11 @@ func (e *eraseCommand) parse(c *cobra.Command, names []string) (matcher *match.M
 	}
 
 	for _, arg := range e.offsets {
-		partition, offset, _ := strings.Cut(arg, ":")
-		p, badPartition := strconv.ParseUint(partition, 10, 31)
-		o, badOffset := strconv.ParseUint(offset, 10, 63)
-		if badPartition != nil || badOffset != nil {
-			return nil, app.Usage(c, "--offset %s: expected a partition and an offset, as in 3:1000", arg)
+		position, err := erasures.ParsePosition(arg)
+		if err != nil {
+			return nil, app.Usage(c, "--offset %v", err)
 		}
-		e.selection.Positions = append(e.selection.Positions, records.Position{Partition: int32(p), Offset: int64(o)})
+		e.selection.Positions = append(e.selection.Positions, position)
 	}
 
 	e.selection.Encoding.Registry = func() (*subjects.Registry, error) { return e.a.Registry(c) }

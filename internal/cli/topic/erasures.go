@@ -5,14 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/erasures"
+	"github.com/klamm/klamm/internal/client/erasures/copies"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/protocol/erasing"
@@ -62,7 +61,7 @@ func awaitErasures(ctx context.Context, a *app.App, cl *client.Client, filter er
 	awaited := ""
 	err := erasures.Await(ctx, cl, filter, func(pending []erasures.Erasure) {
 		if copies := pending[0].Copies; len(copies) > 0 {
-			awaited = describeCopy(copies[0])
+			awaited = copies[0].String()
 			progress.Show("waiting for " + awaited)
 		}
 	})
@@ -76,7 +75,7 @@ func printErasures(ctx context.Context, a *app.App, form *app.Form, cl *client.C
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout())
 	defer cancel()
 
-	all, notes, err := erasures.Describe(ctx, cl, filter, a.SQLServer())
+	all, notes, err := copies.Describe(ctx, cl, filter, a.SQLServer())
 	if err != nil {
 		return err
 	}
@@ -117,22 +116,7 @@ func printCopies(w io.Writer, all []erasures.Erasure) {
 			fmt.Fprintf(w, "\nWhat may still have the records of %s in %s:\n", e.Request, e.Topic)
 		}
 		for _, c := range e.Copies {
-			fmt.Fprintf(w, "  %s\n", describeCopy(c))
+			fmt.Fprintf(w, "  %s\n", c)
 		}
 	}
-}
-
-func describeCopy(c erasures.Copy) string {
-	name := c.Name
-	switch c.Kind {
-	case erasures.OnNode, erasures.InDeletedTopic, erasures.InMirror:
-		name = strings.ReplaceAll(string(c.Kind), "_", " ") + " " + name
-	case erasures.InTier:
-		name = "the tier of " + name
-	}
-
-	if c.Until != nil {
-		name += ", until " + c.Until.Local().Format(time.DateOnly)
-	}
-	return name + ": " + c.Detail
 }

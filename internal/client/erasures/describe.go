@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
@@ -28,7 +29,8 @@ type Erasure struct {
 	// Copies are never nil. Those that keep it from being done come first.
 	Copies []Copy `json:"copies"`
 
-	last erasing.ID
+	// Last is the id of its last part.
+	Last erasing.ID `json:"-"`
 }
 
 // Copy is something that has erased records, or may have them.
@@ -39,6 +41,22 @@ type Copy struct {
 	Detail string `json:"detail"`
 	// Until is when the copy goes by itself, or nil.
 	Until *time.Time `json:"until"`
+}
+
+// String returns one line for people.
+func (c Copy) String() string {
+	name := c.Name
+	switch c.Kind {
+	case OnNode, InDeletedTopic, InMirror:
+		name = strings.ReplaceAll(string(c.Kind), "_", " ") + " " + name
+	case InTier:
+		name = "the tier of " + name
+	}
+
+	if c.Until != nil {
+		name += ", until " + c.Until.Local().Format(time.DateOnly)
+	}
+	return name + ": " + c.Detail
 }
 
 // CopyKind is the kind of a Copy.
@@ -89,7 +107,7 @@ func Progress(ctx context.Context, cl *client.Client, f erasing.Filter) ([]Erasu
 // summarize joins the parts of a request in one topic. brokers has the answers of those that serve clients.
 func summarize(group []erasing.Status, brokers map[int32]*erasing.Answer) Erasure {
 	first, last := &group[0], &group[len(group)-1]
-	e := Erasure{Request: first.Request, Topic: first.CurrentName(), By: first.By, At: first.ID.Time(), Done: true, last: last.ID}
+	e := Erasure{Request: first.Request, Topic: first.CurrentName(), By: first.By, At: first.ID.Time(), Done: true, Last: last.ID}
 
 	var doneAt int64
 	var waits erasing.Waits
@@ -163,7 +181,7 @@ func Await(ctx context.Context, cl *client.Client, f erasing.Filter, report func
 
 		if err == nil {
 			if last == 0 && len(pending) > 0 {
-				last = slices.MaxFunc(pending, func(a, b Erasure) int { return cmp.Compare(a.last, b.last) }).last
+				last = slices.MaxFunc(pending, func(a, b Erasure) int { return cmp.Compare(a.Last, b.Last) }).Last
 			}
 			if pending = slices.DeleteFunc(pending, func(e Erasure) bool { return e.At.After(last.Time()) }); len(pending) == 0 {
 				return nil

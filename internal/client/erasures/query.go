@@ -1,5 +1,5 @@
 // Package erasures erases records, and says what still has a copy of them. [Find] turns a selection into a [Plan] with
-// offsets, [Plan.Apply] hands that to the cluster, and [Describe] reports on it.
+// offsets, [Plan.Apply] hands that to the cluster, and [Progress] reports on it.
 //
 // No error and no result has a key or a value, except for the preview in a Plan: they may be the personal data that is to go.
 package erasures

@@ -59,6 +59,7 @@ var definitions = []Definition{
 	{Name: Scrubs},
 	{Name: TieredStorage, Alerts: []string{"KlammTieredStorageFails", "KlammStoreDiffers"}},
 	{Name: Backups, Alerts: []string{"KlammBackupIsLate"}},
+	{Name: Erasures},
 	{Name: DiskLoad, Alerts: []string{"KlammDiskSaturated"}},
 	{Name: Mirrors, Alerts: []string{"KlammMirrorHasProblems", "KlammFailoverAtRisk"}},
 	{Name: Services, Alerts: []string{"KlammServiceDown", "KlammServiceUnhealthy"}},

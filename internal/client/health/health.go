@@ -77,6 +77,7 @@ func Diagnose(ctx context.Context, cl *client.Client, o Options) ([]Finding, err
 		running.start(func() []Result { return s.checkServices(ctx, cl, o.Services, read) })
 		running.start(func() []Result { return s.checkDelayTopics(ctx, cl, read) })
 		running.start(func() []Result { return checkHeldPartitions(ctx, cl) })
+		running.start(func() []Result { return checkErasures(ctx, cl) })
 	}
 
 	var hiddenTopics int

@@ -18,7 +18,8 @@ type Query struct {
 	Erase *Request `json:"erase,omitempty"`
 	// Check gets the refusal that a request for so many records would get, and changes nothing.
 	Check *Check `json:"check,omitempty"`
-	// List describes the erasures in the topics that the caller may read or delete, as far as the broker knows them.
+	// List describes the erasures in the topics that the caller may read or delete, as far as the broker knows them. With
+	// describe on the cluster, describe on a topic is enough.
 	List *Filter `json:"list,omitempty"`
 }
 

@@ -1,4 +1,5 @@
-package erasures
+// Package copies finds what may still have erased records outside the disks and the tier: deleted topics, restore points and jobs.
+package copies
 
 import (
 	"context"
@@ -7,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/backups"
+	"github.com/klamm/klamm/internal/client/erasures"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/impact"
@@ -15,9 +17,9 @@ import (
 	"github.com/klamm/klamm/internal/protocol/erasing"
 )
 
-// Describe is Progress with all the other copies too. notes say what could not be looked up. sqlServer is as for impact.FindJobs.
-func Describe(ctx context.Context, cl *client.Client, f erasing.Filter, sqlServer string) (all []Erasure, notes []string, err error) {
-	if all, err = Progress(ctx, cl, f); err != nil || len(all) == 0 {
+// Describe is erasures.Progress with all the other copies too. notes say what could not be looked up. sqlServer is as for impact.FindJobs.
+func Describe(ctx context.Context, cl *client.Client, f erasing.Filter, sqlServer string) (all []erasures.Erasure, notes []string, err error) {
+	if all, err = erasures.Progress(ctx, cl, f); err != nil || len(all) == 0 {
 		return all, nil, err
 	}
 
@@ -34,26 +36,26 @@ func Describe(ctx context.Context, cl *client.Client, f erasing.Filter, sqlServe
 	jobs := impact.FindJobs(ctx, cl, sqlServer)
 	for i := range all {
 		e := &all[i]
-		e.addDeleted(deleted)
+		addDeleted(e, deleted)
 		e.Copies = append(e.Copies, stored.copiesOf(e)...)
-		e.addJobs(jobs.Using(e.Topic))
+		addJobs(e, jobs.Using(e.Topic))
 	}
 	return all, append(notes, jobs.Notes()...), nil
 }
 
 // addDeleted adds the earlier topics with the same name. A restore that has replaced one leaves it with the same records.
-func (e *Erasure) addDeleted(deleted []topics.Deleted) {
+func addDeleted(e *erasures.Erasure, deleted []topics.Deleted) {
 	for _, d := range deleted {
 		if d.Name == e.Topic && d.At <= e.At.UnixMilli() {
-			e.Copies = append(e.Copies, Copy{
-				Kind: InDeletedTopic, Name: d.Name + "/" + d.TopicID, Until: new(time.UnixMilli(d.UntilMS).UTC()),
+			e.Copies = append(e.Copies, erasures.Copy{
+				Kind: erasures.InDeletedTopic, Name: d.Name + "/" + d.TopicID, Until: new(time.UnixMilli(d.UntilMS).UTC()),
 				Detail: "an earlier topic of this name can be restored as it was; klamm topic purge removes it",
 			})
 		}
 	}
 }
 
-func (e *Erasure) addJobs(uses []impact.Use) {
+func addJobs(e *erasures.Erasure, uses []impact.Use) {
 	for _, use := range uses {
 		if use.Role != impact.Reads {
 			continue
@@ -63,7 +65,7 @@ func (e *Erasure) addJobs(uses []impact.Use) {
 		if use.Kind == reports.Mirror {
 			detail = "a copy in Klamm follows the erasure, and one in Apache Kafka keeps the records"
 		}
-		e.Copies = append(e.Copies, Copy{Kind: InJob, Name: use.Title, Detail: detail})
+		e.Copies = append(e.Copies, erasures.Copy{Kind: erasures.InJob, Name: use.Title, Detail: detail})
 	}
 }
 
@@ -90,27 +92,27 @@ func findPoints(ctx context.Context, cl *client.Client) (storedPoints, error) {
 }
 
 // copiesOf returns the points that may have the records of an erasure: those that expire in turn, and each that is kept longer.
-func (s storedPoints) copiesOf(e *Erasure) (copies []Copy) {
+func (s storedPoints) copiesOf(e *erasures.Erasure) (copies []erasures.Copy) {
 	const harmless = "no restore brings the records back"
 
 	var regular int
 	var until time.Time
 	for _, p := range s.points {
 		switch {
-		case erasing.ID(p.Erased) >= e.last:
+		case erasing.ID(p.Erased) >= e.Last:
 		case p.KeptBy == "":
 			regular++
 			until = p.TakenAt.Add(s.retention)
 		default:
-			copies = append(copies, Copy{
-				Kind: InPoints, Name: "point " + p.Name, Until: p.KeptUntil,
+			copies = append(copies, erasures.Copy{
+				Kind: erasures.InPoints, Name: "point " + p.Name, Until: p.KeptUntil,
 				Detail: fmt.Sprintf("%s; it outlasts the retention (%s), and klamm backup delete removes it", harmless, p.Kept()),
 			})
 		}
 	}
 
 	if regular > 0 {
-		copies = append(copies, Copy{Kind: InPoints, Name: humanize.Count(regular, "point"), Until: &until, Detail: harmless})
+		copies = append(copies, erasures.Copy{Kind: erasures.InPoints, Name: humanize.Count(regular, "point"), Until: &until, Detail: harmless})
 	}
 	return copies
 }
