@@ -52,6 +52,7 @@ func actions() map[string]condition {
 		"/topic/partitions": topic(auth.Alter),
 		"/topic/replicas":   cluster(auth.Alter),
 		"/topic/trim":       topic(auth.Delete),
+		"/topic/erase":      allOf(topic(auth.Delete), topic(auth.Read)),
 		"/topic/restore":    allOf(topic(auth.Delete), createTopics),
 		"/records/produce":  topic(auth.Write),
 		"/record/replay":    topic(auth.Write),

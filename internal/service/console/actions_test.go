@@ -33,6 +33,7 @@ var actionRights = []struct{ path, target, rights, body string }{
 	{"/records/produce", "t", "write topic:t", `{"topic":"t","line":"{\"value\":\"v\"}"}`},
 	{"/record/replay", "", "write topic:t", ""},
 	{"/topic/trim", "t", "delete topic:t", ""},
+	{"/topic/erase", "t", "delete topic:t, read topic:t", ""},
 	{"/topic/delete", "new", "delete topic:new", `{"name":"new"}`},
 	{"/topic/restore", "new", "delete topic:new, create topic:new*", ""},
 	{"/group/seek", "g&topics=s,t", "read group:g, read topic:t", ""},

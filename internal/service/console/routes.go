@@ -52,6 +52,7 @@ func routes() []route {
 		topicRoutes(),
 		topicChangeRoutes(),
 		recordRoutes(),
+		erasureRoutes(),
 		groupRoutes(),
 		queueRoutes(),
 		transactionRoutes(),

@@ -75,6 +75,11 @@ const ofTopics: Use[] = [
     fill: { 'Type orders to confirm': 'orders' }, state: records('orders'),
   },
   {
+    source: 'topics/Erase', arrange: output("printf 'ann goes\\nbob stays\\n' | klamm produce orders -p 0 -f '%k %v\\n'"),
+    path: '/topics/orders/erasures', button: 'Erase records', fill: { Key: 'ann', 'Type orders to confirm': 'orders' },
+    inside: (dialog) => dialog.getByRole('button', { name: 'Find records' }).click(), state: records('orders'),
+  },
+  {
     source: 'topics/TopicPage', path: '/topics/copies', button: 'Delete',
     fill: { 'Type copies to confirm': 'copies' }, state: topicNames,
   },

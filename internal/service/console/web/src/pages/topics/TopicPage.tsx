@@ -10,6 +10,7 @@ import { Loaded, Notes, Skeleton } from '../../ui/States';
 import { Status } from '../../ui/Text';
 import { RedriveButtons } from '../groups/Redrive';
 import { Config } from './Config';
+import { Erasures } from './Erasures';
 import { Jobs, useImpact } from './Jobs';
 import { Partitions, Readers } from './Partitions';
 import { Pending } from './Pending';
@@ -22,7 +23,7 @@ const TopicAccess = lazy(async () => ({ default: (await import('../security/Topi
 
 const tabs: [string, string][] = [
   ['records', 'Records'], ['partitions', 'Partitions'], ['groups', 'Groups'], ['jobs', 'Jobs'],
-  ['schema', 'Schema'], ['config', 'Configuration'], ['access', 'Access'],
+  ['schema', 'Schema'], ['config', 'Configuration'], ['access', 'Access'], ['erasures', 'Erasures'],
 ];
 const delayTabs: [string, string][] = [...tabs.slice(0, 1), ['pending', 'Pending'], ...tabs.slice(1)];
 
@@ -71,6 +72,8 @@ function View({ topic, tab }: { topic: Topic; tab?: string }): ReactNode {
       return <TopicSchemas topic={topic.name} />;
     case 'access':
       return <TopicAccess topic={topic.name} />;
+    case 'erasures':
+      return <Erasures topic={topic.name} />;
     case 'config':
       return <Config topic={topic.name} />;
     default:
