@@ -92,7 +92,7 @@ func notAlways() map[string]string {
 	}
 	for _, name := range []string{"consumergroup_stuck", "consumergroup_unknown_partitions", "consumergroup_uncommitted_records",
 		"sharegroup_lag", "sharegroup_lag_seconds", "queue_waiting_jobs", "queue_running_jobs", "queue_dead_jobs",
-		"queue_paused", "queue_unserved_jobs"} {
+		"queue_paused", "queue_unserved_jobs", "topic_held_partitions"} {
 		m["klamm_"+name] = "it takes a queue or a fault; the tests of package lag read them"
 	}
 	if _, err := os.ReadFile("/proc/self/io"); err != nil {

@@ -137,7 +137,7 @@ func (d *domains) rows(errors *errorCounts) []row {
 		api(keyCreateTopics, 7, await(d.topics.createTopics), cluster(auth.Create), topic(auth.Create), topic(auth.DescribeConfigs)),
 		api(keyDeleteTopics, 6, await(d.topics.deleteTopics), topic(auth.Delete), topic(auth.Describe), cluster(auth.Delete)),
 		api(keyDeleteRecords, 2, await(d.partitions.deleteRecords), topic(auth.Delete), topic(auth.Read), topic(auth.Write),
-			topic(auth.Alter), topic(auth.AlterConfigs), cluster(auth.Describe)),
+			topic(auth.Alter), topic(auth.AlterConfigs), topic(auth.Describe), cluster(auth.Describe)),
 		api(keyInitProducerID, 5, await(d.producers.initProducerID), cluster(auth.IdempotentWrite), topic(auth.Write), transaction(auth.Write)),
 		api(keyOffsetForLeaderEpoch, 4, answer(d.partitions.offsetForLeaderEpoch), topic(auth.Describe), cluster(auth.ClusterAction)),
 		api(keyAddPartitionsToTxn, 5, await(d.transactions.addPartitionsToTxn), transaction(auth.Write), topic(auth.Write), cluster(auth.ClusterAction)),

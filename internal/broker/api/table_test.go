@@ -25,8 +25,11 @@ import (
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/erasing"
+	"github.com/klamm/klamm/internal/protocol/erasure"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -110,6 +113,19 @@ func (f filler) fill(v reflect.Value) {
 			}
 		}
 	}
+}
+
+// withErasureInCopy makes the topic t a mirror's copy, and erases a record in it.
+func withErasureInCopy(t *testing.T, image *metadata.Image) *metadata.Image {
+	parts := []erasure.Part{{Records: erasure.NewSet(erasure.Record{})}}
+	changed, _, err := image.Apply([]metadata.Record{
+		&wire.ConfigRecord{ResourceType: metadata.TopicResource, ResourceName: "t", Name: mirroring.KeyName, Value: new("m")},
+		metadata.ErasureRecord(erasing.Change{Add: &erasing.Erasure{ID: 1, Topic: "t", TopicIDs: []points.UUID{{1}}, Parts: parts}}),
+	}, 1000, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return changed
 }
 
 // The access column of the table is what handlers really ask the authorizer, over all versions, resources and refusals.
@@ -261,6 +277,16 @@ func TestTheTableNamesEveryCheckThatHandlersMake(t *testing.T) {
 			call(&row, 9, &wire.ProduceRequest{Acks: 1, TopicData: []wire.ProduceRequestTopicProduceData{
 				{Name: "t", PartitionData: []wire.ProduceRequestPartitionProduceData{{Tags: tags}}},
 			}})
+		}
+		if row.Key == keyDeleteRecords {
+			plain := image
+			image = withErasureInCopy(t, image)
+			for _, asked.refuses = range [][]auth.ResourceType{{auth.Topic}, nil} {
+				for _, q := range []erasing.Query{{List: &erasing.Filter{}}, {Check: &erasing.Check{TopicID: points.UUID{1}}}} {
+					call(&row, row.Max, &wire.DeleteRecordsRequest{Tags: ownTag(tagged.Erasures, q)})
+				}
+			}
+			image = plain
 		}
 		if row.Key == keyListOffsets {
 			call(&row, row.Max, &wire.ListOffsetsRequest{Tags: wire.OneTag(tagged.Lookup, []byte(`{"topic":"t","partitions":[{}]}`))})
