@@ -139,9 +139,10 @@ func (l *loader) noteSuccessors(ctx context.Context, job *points.Job, c *content
 // erasedKeys removes the records of erased keys from the ranges of a partition, while it is filled. The log itself drops those
 // that an erasure names by their offsets.
 type erasedKeys struct {
-	keys   erasure.Keys
-	codecs *record.Codecs
-	at     time.Time // the point's
+	keys    erasure.Keys
+	isTable bool
+	codecs  *record.Codecs
+	at      time.Time // the point's
 	// undeleted has the keys that have lost records and have no later one, with the offset of the last that they lost.
 	undeleted map[string]int64
 }
@@ -149,13 +150,16 @@ type erasedKeys struct {
 // erasedKeysOf returns nil if the erasures have no keys in a partition.
 func erasedKeysOf(all []*erasing.Erasure, partition int32, codecs *record.Codecs, at time.Time) *erasedKeys {
 	var keys []erasure.Key
+	isTable := false
 	for _, e := range all {
-		keys = append(keys, e.Part(partition).Keys.All()...)
+		part := e.Part(partition)
+		keys = append(keys, part.Keys.All()...)
+		isTable = isTable || part.IsTable
 	}
 	if len(keys) == 0 {
 		return nil
 	}
-	return &erasedKeys{keys: erasure.NewKeys(keys...), codecs: codecs, at: at, undeleted: map[string]int64{}}
+	return &erasedKeys{keys: erasure.NewKeys(keys...), isTable: isTable, codecs: codecs, at: at, undeleted: map[string]int64{}}
 }
 
 // filter returns the next batches of the partition without the erased records.
@@ -181,11 +185,11 @@ func (k *erasedKeys) filter(batches []byte) ([]byte, error) {
 	return batches, err
 }
 
-// appendDeletes ends a compacted log with a tombstone for each key whose delete came after the point. The views and sinks of the
+// appendDeletes ends the log of a table with a tombstone for each key whose delete came after the point. The views and sinks of the
 // point have its row, and would keep it for ever. All replicas append the same batches.
 func (k *erasedKeys) appendDeletes(p *replica.Partition, fill *replica.Fill) error {
 	log := p.Log()
-	if k == nil || !log.Options().Compact || log.Mirror() != "" { // a mirror brings the delete, at its own offset
+	if k == nil || !log.Options().Compact && !k.isTable || log.Mirror() != "" { // a mirror brings the delete, at its own offset
 		return nil
 	}
 
@@ -193,7 +197,7 @@ func (k *erasedKeys) appendDeletes(p *replica.Partition, fill *replica.Fill) err
 	for _, key := range slices.SortedFunc(maps.Keys(k.undeleted), byOffset) {
 		end := log.Bounds().End
 		b := record.NewBuilder(nil, record.BuilderOptions{BaseOffset: end, LeaderEpoch: log.EpochAt(end - 1)})
-		b.Append(k.at.UnixMilli(), []byte(key), nil)
+		b.Append(k.at.UnixMilli(), []byte(key), nil, record.Header{Key: []byte(erasure.DeleteHeader)})
 
 		tombstone, err := b.Finish()
 		if err == nil {

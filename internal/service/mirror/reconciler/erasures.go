@@ -213,7 +213,8 @@ func withinHistory(ctx context.Context, originals *layout.Layout, topic string, 
 	for i, k := range keys {
 		keys[i].Before.Offset = min(k.Before.Offset, ends[k.Before.Epoch])
 	}
-	return erasure.Part{Partition: p.Partition, Records: erasure.NewSet(records...), Keys: erasure.NewKeys(keys...)}, nil
+	p.Records, p.Keys = erasure.NewSet(records...), erasure.NewKeys(keys...)
+	return p, nil
 }
 
 // reached divides parts into what a copy has got, and what it may still get. A response that was fetched before the erasure can
@@ -239,8 +240,8 @@ func reached(
 		}
 
 		// The keys wait for their deletes, so that the copy's readers do not keep rows that the topic no longer has.
-		now := erasure.Part{Partition: p.Partition, Records: p.Records.Between(0, answer.Value)}
-		rest := erasure.Part{Partition: p.Partition, Records: p.Records.Between(answer.Value, math.MaxInt64)}
+		now := erasure.Part{Partition: p.Partition, Records: p.Records.Between(0, answer.Value), IsTable: p.IsTable}
+		rest := erasure.Part{Partition: p.Partition, Records: p.Records.Between(answer.Value, math.MaxInt64), IsTable: p.IsTable}
 		if p.Keys.End() <= answer.Value {
 			now.Keys = p.Keys
 		} else {
