@@ -48,6 +48,8 @@ type observation struct {
 	stable, high []int64
 	// hasForeign says that a record follows the last one that the owner has written.
 	hasForeign bool
+	// deletesEnd has, by partition, how far only the deletes of erasures follow that record. It lacks those without any.
+	deletesEnd map[int]int64
 }
 
 // ownerOf returns the writer that has the latest records of a topic, or nil if no offsets are about this topic.
@@ -139,13 +141,13 @@ func boundOf(writers []writer, o observation, now time.Time) Bound {
 		b.Notices = append(b.Notices, fmt.Sprintf("topic %s has records that connector %s did not write or report, so a "+
 			"query may see a part of a transaction", o.name, owner.Connector))
 	default:
-		b.cutAt(owner.offsets)
+		b.cutAt(owner.offsets, o.deletesEnd)
 	}
 
 	return b
 }
 
-func (b *Bound) cutAt(t *Topic) {
+func (b *Bound) cutAt(t *Topic, deletesEnd map[int]int64) {
 	b.IsConsistent = true
 	b.IsEmpty = b.Snapshot != ""
 	b.Ends = slices.Clone(b.Ends)
@@ -156,9 +158,10 @@ func (b *Bound) cutAt(t *Topic) {
 		b.Written = append(b.Written, p.Written)
 		b.IsEmpty = b.IsEmpty && p.End == 0
 
-		// A reader that waits for the end of the partition needs the marker too.
+		// A reader that waits for the end of the partition needs the marker too. The deletes of an erasure belong to no
+		// transaction of the database, and the connector of a quiet table may never write past them.
 		if p.End == p.Written {
-			b.Ends[i] = max(p.End, min(stable, p.Written+p.Markers))
+			b.Ends[i] = max(p.End, min(stable, p.Written+p.Markers), deletesEnd[i])
 		}
 	}
 }

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/protocol/erasure"
 )
 
 var (
@@ -35,6 +38,18 @@ func setOf(frontiers ...*Frontier) *Set {
 	return s
 }
 
+func TestTheDeletesOfAnErasureAreNoForeignRecords(t *testing.T) {
+	marked := []kgo.RecordHeader{{Key: erasure.DeleteHeader}}
+	batch := fetch.Batch{Next: 25, Records: []*kgo.Record{{Offset: 21, Headers: marked}, {Offset: 23}, {Offset: 24, Headers: marked}}}
+
+	for end, want := range map[int64]tail{23: {scanned: 23, hasDeletes: true}, 25: {scanned: 23, hasDeletes: true, hasRecord: true}} {
+		var got tail
+		if got.take(batch, end); got != want {
+			t.Errorf("before offset %d, the tail is %+v", end, got)
+		}
+	}
+}
+
 func TestBoundOf(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(f, other *Frontier, o *observation)
@@ -44,6 +59,16 @@ func TestBoundOf(t *testing.T) {
 		"within a transaction": {func(_, _ *Frontier, _ *observation) {}, "[10] true map[0:99 7:99]", ""},
 		"the marker belongs to a whole transaction": {
 			func(f, _ *Frontier, _ *observation) { f.Topics["t"].Partitions[0].End = 20 }, "[21] true map[0:99 7:99]", "",
+		},
+		"the deletes of an erasure follow a whole transaction": {
+			func(f, _ *Frontier, o *observation) {
+				f.Topics["t"].Partitions[0].End = 20
+				o.stable, o.deletesEnd = []int64{23}, map[int]int64{0: 23}
+			}, "[23] true map[0:99 7:99]", "",
+		},
+		"they wait for the end of one": {
+			func(_, _ *Frontier, o *observation) { o.stable, o.deletesEnd = []int64{23}, map[int]int64{0: 23} },
+			"[10] true map[0:99 7:99]", "",
 		},
 		"the frontier has moved on since": {
 			func(_, _ *Frontier, o *observation) { o.stable, o.high = []int64{5}, []int64{20} }, "[10] true map[0:99 7:99]", "",

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/protocol/erasure"
 )
 
 const (
@@ -52,9 +53,11 @@ type partition struct {
 type tail struct {
 	owner ID
 	from  int64
-	// scanned is the offset before which it has no committed record, unless hasRecord.
-	scanned   int64
-	hasRecord bool
+	// scanned is the offset before which it has no committed record, except for the deletes of erasures. hasRecord says that
+	// one is at that offset.
+	scanned    int64
+	hasRecord  bool
+	hasDeletes bool
 	// explainedBy is an offset in the partition of the owner's frontier. A task writes its frontier before it commits, so if
 	// the record is the task's own, then a frontier before this offset says so.
 	explainedBy int64
@@ -203,13 +206,15 @@ func (t *Tracker) observe(ctx context.Context, cl, reader *kgo.Client, stable ma
 
 		o := observation{name: name, id: details[name].ID, stable: stable[name]}
 		o.hasForeign = t.hasForeign(o)
+		o.deletesEnd = t.deletesEnd(o)
 		observations = append(observations, o)
 	}
 
 	return observations, t.addHighWatermarks(ctx, reader, observations)
 }
 
-// scanTails looks for records that the frontier of a topic does not explain. Markers and aborted records are none.
+// scanTails looks for records that the frontier of a topic does not explain. Markers, aborted records and the
+// deletes of erasures are none.
 func (t *Tracker) scanTails(ctx context.Context, cl, reader *kgo.Client, o observation) error {
 	for number, end := range o.stable {
 		owner := ownerOf(t.log.writersOf(o.name), o)
@@ -266,8 +271,7 @@ func (t *tail) scan(ctx context.Context, cl *kgo.Client, p partition, end int64)
 	for !t.hasRecord && t.scanned < end {
 		reader.Seek(p.number, t.scanned)
 		err := reader.Fetch(ctx, cl, []int32{p.number}, fetchWait, func(_ int32, batch fetch.Batch) {
-			t.hasRecord = len(batch.Records) > 0 && batch.Records[0].Offset < end
-			t.scanned = min(batch.Next, end)
+			t.take(batch, end)
 		})
 		if trimmed, ok := errors.AsType[*fetch.TrimmedError](err); ok {
 			t.scanned = trimmed.Start
@@ -277,6 +281,42 @@ func (t *tail) scan(ctx context.Context, cl *kgo.Client, p partition, end int64)
 	}
 
 	return nil
+}
+
+// take moves past the next records, up to the first that no erasure has appended.
+func (t *tail) take(batch fetch.Batch, end int64) {
+	isMark := func(h kgo.RecordHeader) bool { return h.Key == erasure.DeleteHeader }
+
+	for _, r := range batch.Records {
+		switch {
+		case t.hasRecord || r.Offset >= end:
+		case slices.ContainsFunc(r.Headers, isMark):
+			t.hasDeletes = true
+		default:
+			t.hasRecord = true
+			t.scanned = r.Offset
+		}
+	}
+	if !t.hasRecord {
+		t.scanned = min(batch.Next, end)
+	}
+}
+
+// deletesEnd returns observation.deletesEnd.
+func (t *Tracker) deletesEnd(o observation) map[int]int64 {
+	owner := ownerOf(t.log.writersOf(o.name), o)
+	if owner == nil {
+		return nil
+	}
+
+	ends := map[int]int64{}
+	for number := range o.stable {
+		known := t.tails[partition{o.name, o.id, int32(number)}]
+		if known != nil && known.hasDeletes && known.owner == owner.ID && known.from == owner.offsets.At(number).Written {
+			ends[number] = known.scanned
+		}
+	}
+	return ends
 }
 
 // hasForeign reports whether a topic is known to have a record that its owner did not write. While that is in doubt, the
