@@ -56,7 +56,8 @@ func erase(a *app.App) *cobra.Command {
 
 When the command returns, no reader gets the records, and no restore brings them back. The brokers
 then rewrite their files; --wait ends when no disk of the cluster has the bytes. In a compacted
-topic, it also appends a delete for each key, so that views and sinks drop its row.
+topic or a table, it also appends a delete for each key, so that views and sinks drop its row.
+In a queue it cancels the jobs; --key and --cel also find the delayed and the dead ones.
 
 ` + recordcmd.CELHelp,
 	}
@@ -67,7 +68,7 @@ topic, it also appends a delete for each key, so that views and sinks drop its r
 	f.StringVar(&e.selection.Encoding.Format, "key-format", "", "how --key is given: "+strings.Join(keys.Formats(), ", "))
 	f.StringArrayVar(&e.offsets, "offset", nil, "erase the record at PARTITION:OFFSET (repeatable)")
 	f.StringVar(&e.pattern.CEL, "cel", "", "erase the records for which a CEL expression is true")
-	f.BoolVar(&e.selection.AllVersions, "all-versions", false, "in a compacted topic, erase all records of the selected keys")
+	f.BoolVar(&e.selection.AllVersions, "all-versions", false, "in a compacted topic or a table, erase all records of the selected keys")
 	e.wait = f.Bool("wait", false, "return when no disk of the cluster has the records")
 	a.RegistryFlag(c)
 	c.MarkFlagsMutuallyExclusive("key", "offset", "cel")
@@ -172,16 +173,21 @@ func (e *eraseCommand) find(ctx context.Context, cl *client.Client, names []stri
 		if err != nil {
 			return nil, err
 		}
-		plan, err := e.search(ctx, cl, topic)
+		plans, err := e.search(ctx, cl, topic)
 		if err != nil {
 			return nil, err
 		}
-		results = append(results, erased{Plan: plan})
+
+		// The topics of a queue have to stay in their order, also if the user has named one of them before.
+		for _, plan := range plans {
+			results = slices.DeleteFunc(results, func(r erased) bool { return r.Topic == plan.Topic && r.Queue == "" })
+			results = append(results, erased{Plan: plan})
+		}
 	}
 	return results, nil
 }
 
-func (e *eraseCommand) search(ctx context.Context, cl *client.Client, topic kadm.TopicDetail) (*erasures.Plan, error) {
+func (e *eraseCommand) search(ctx context.Context, cl *client.Client, topic kadm.TopicDetail) ([]*erasures.Plan, error) {
 	progress := e.a.Progress("searched", 0)
 	defer progress.Done()
 
@@ -189,7 +195,7 @@ func (e *eraseCommand) search(ctx context.Context, cl *client.Client, topic kadm
 	s.Progress = func(searched, total int64) {
 		progress.Show(fmt.Sprintf("searching topic %s: %d %%", topic.Topic, 100*searched/max(total, 1)))
 	}
-	return erasures.Find(ctx, cl, topic, s)
+	return erasures.FindAll(ctx, cl, topic, s)
 }
 
 // confirm shows what goes, and asks.
@@ -209,7 +215,9 @@ func (e *eraseCommand) confirm(results []erased) error {
 			deletes = ", and append " + humanize.Count(r.Deletes, "delete")
 		}
 		e.a.Say("%s erase %s from topic %s%s", e.harm.Will(), humanize.Count(r.Records, "record"), r.Topic, deletes)
-		names = append(names, r.Topic)
+		if name := cmp.Or(r.Queue, r.Topic); !slices.Contains(names, name) {
+			names = append(names, name)
+		}
 	}
 
 	if len(names) == 0 || *e.harm.DryRun {
@@ -261,8 +269,19 @@ func excerpt(data []byte) string {
 
 // apply erases the records of all plans, and notes the request in each result that has got it.
 func (e *eraseCommand) apply(ctx context.Context, cl *client.Client, results []erased, request string) error {
+	// Nobody was asked about a queue in which nothing was found, so it is not searched again.
+	isConfirmed := map[string]bool{}
+	for _, r := range results {
+		isConfirmed[r.Queue] = isConfirmed[r.Queue] || r.Records > 0
+	}
+
 	var last erasing.ID
 	for i, r := range results {
+		if isConfirmed[r.Queue] {
+			if err := r.Refresh(ctx, cl); err != nil {
+				return err
+			}
+		}
 		if r.Records == 0 {
 			continue
 		}
@@ -272,6 +291,13 @@ func (e *eraseCommand) apply(ctx context.Context, cl *client.Client, results []e
 			return err
 		}
 		last, results[i].Request = id, request
+
+		// Until the brokers hide them, jobs can move on to the queue's next topic.
+		if r.Queue != "" {
+			if err := erasures.AwaitBrokers(ctx, cl, request, id); err != nil {
+				return err
+			}
+		}
 	}
 	if last == 0 {
 		return nil

@@ -7,9 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
@@ -51,46 +48,15 @@ func (p *Plan) checkAccepted(ctx context.Context, cl *client.Client) error {
 	return err
 }
 
-// appendDeletes appends a tombstone for each key that loses all records, and returns the first offset in each partition.
-func (p *Plan) appendDeletes(ctx context.Context, cl *client.Client) (first map[int32]int64, err error) {
-	if p.Deletes == 0 {
-		return nil, nil
-	}
-
-	producer, err := kgo.NewClient(append(cl.Opts(),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordDeliveryTimeout(max(cl.Timeout, time.Second)))...)
-	if err != nil {
-		return nil, err
-	}
-	defer producer.Close()
-
-	var deletes []*kgo.Record
-	for k := range p.whole {
-		deletes = append(deletes, &kgo.Record{Topic: p.Topic, Partition: k.partition, Key: []byte(k.key)})
-	}
-
-	first = map[int32]int64{}
-	for _, result := range producer.ProduceSync(ctx, deletes...) {
-		if result.Err != nil {
-			return nil, result.Err
-		}
-
-		r := result.Record
-		if known, ok := first[r.Partition]; !ok || r.Offset < known {
-			first[r.Partition] = r.Offset
-		}
-	}
-	return first, nil
-}
-
 // parts returns what the cluster is asked to erase. A key covers the records before the first delete in its partition, since
 // each of those is followed by its own. Without deletes, it covers the records up to the last one that was found.
 func (p *Plan) parts(firstDeletes map[int32]int64) (parts []erasure.Part) {
 	keys := map[int32][]erasure.Key{}
-	for k, last := range p.whole {
-		before := erasure.Record{Offset: max(last.Offset+1, firstDeletes[k.partition]), Epoch: last.Epoch}
-		if p.Deletes > 0 {
-			before.Epoch = max(last.Epoch, p.target.Partitions[k.partition].LeaderEpoch)
+	for k, whole := range p.whole {
+		before := erasure.Record{Offset: whole.last.Offset + 1, Epoch: whole.last.Epoch}
+		if whole.needsDelete {
+			before.Offset = max(before.Offset, firstDeletes[k.partition])
+			before.Epoch = max(before.Epoch, p.target.Partitions[k.partition].LeaderEpoch)
 		}
 		keys[k.partition] = append(keys[k.partition], erasure.Key{Digest: erasure.DigestOf([]byte(k.key)), Before: before})
 	}
@@ -100,7 +66,12 @@ func (p *Plan) parts(firstDeletes map[int32]int64) (parts []erasure.Part) {
 		for offset, r := range p.found[partition] {
 			all = append(all, erasure.Record{Offset: offset, Epoch: r.epoch})
 		}
-		parts = append(parts, erasure.Part{Partition: partition, Records: erasure.NewSet(all...), Keys: erasure.NewKeys(keys[partition]...)})
+		parts = append(parts, erasure.Part{
+			Partition: partition,
+			Records:   erasure.NewSet(all...),
+			Keys:      erasure.NewKeys(keys[partition]...),
+			IsTable:   p.target.hasVersions,
+		})
 	}
 	return parts
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/erasing"
-	"github.com/klamm/klamm/internal/protocol/erasure"
 )
 
 // previewed is how many records a plan shows.
@@ -35,15 +34,20 @@ type Selection struct {
 	// Filter is called by several goroutines. It gets records with a schema as JSON, from the registry of Encoding.
 	Filter func(*kgo.Record) bool
 
-	// AllVersions extends a selection in a compacted topic to all records of its keys.
+	// AllVersions extends a selection in a compacted topic or a table to all records of its keys.
 	AllVersions bool
 	// Progress gets how many offsets have been searched, and how many there are. It may be nil.
 	Progress func(searched, total int64)
+
+	// lettersOf limits a selection in a dead letter topic to the jobs of this queue.
+	lettersOf string
 }
 
 // Plan is what an erasure is going to do in one topic.
 type Plan struct {
 	Topic string `json:"topic"`
+	// Queue is the queue that the topic is a part of, if FindAll has covered all its parts.
+	Queue string `json:"queue,omitempty"`
 	// Records is how many records go, and Deletes how many deletes are appended for their keys.
 	Records int `json:"records"`
 	Deletes int `json:"deletes"`
@@ -52,10 +56,10 @@ type Plan struct {
 	// Preview has the first few records, ordered by partition and offset.
 	Preview []*kgo.Record `json:"-"`
 
-	target target
-	found  map[int32]map[int64]foundRecord
-	// whole are the keys that lose all their records, with the last of those.
-	whole map[keyIn]erasure.Record
+	target    target
+	selection Selection
+	found     map[int32]map[int64]foundRecord
+	whole     map[keyIn]*wholeKey
 }
 
 // keyIn is a key in one partition.
@@ -72,13 +76,15 @@ type foundRecord struct {
 
 // Find returns the plan for a selection in a topic. It changes nothing.
 func Find(ctx context.Context, cl *client.Client, topic kadm.TopicDetail, s Selection) (*Plan, error) {
-	t, err := targetOf(ctx, cl, topic)
+	d := newDecoder(s.Encoding.Registry)
+	events := newEventCodec(d)
+	t, err := targetOf(ctx, cl, topic, events)
 	if err != nil {
 		return nil, err
 	}
 
-	p := &Plan{Topic: topic.Topic, target: t, found: map[int32]map[int64]foundRecord{}, whole: map[keyIn]erasure.Record{}}
-	f := &finder{Plan: p, cl: cl, selection: s}
+	p := &Plan{Topic: topic.Topic, target: t, selection: s, found: map[int32]map[int64]foundRecord{}, whole: map[keyIn]*wholeKey{}}
+	f := &finder{Plan: p, cl: cl, events: events}
 	switch {
 	case len(s.Keys) > 0:
 		err = f.findKeys(ctx)
@@ -90,18 +96,17 @@ func Find(ctx context.Context, cl *client.Client, topic kadm.TopicDetail, s Sele
 	if err == nil && t.hasVersions && len(s.Keys) == 0 {
 		err = f.checkVersions(ctx)
 	}
+	if err == nil {
+		err = f.checkViewRows(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
 
-	d := newDecoder(s.Encoding.Registry)
 	for i, r := range p.Preview {
 		p.Preview[i] = d.decode(ctx, r)
 	}
 
-	if t.hasVersions {
-		p.Deletes = len(p.whole)
-	}
 	if err := p.checkSize(); err != nil {
 		return nil, err
 	}
@@ -111,12 +116,15 @@ func Find(ctx context.Context, cl *client.Client, topic kadm.TopicDetail, s Sele
 // finder fills in a plan.
 type finder struct {
 	*Plan
-	cl        *client.Client
-	selection Selection
+	cl     *client.Client
+	events *eventCodec
 }
 
 // add notes a record, which may have been noted before.
 func (f *finder) add(ctx context.Context, r *kgo.Record) error {
+	if f.selection.isOthers(r) {
+		return nil
+	}
 	if f.found[r.Partition] == nil {
 		f.found[r.Partition] = map[int64]foundRecord{}
 	}
@@ -161,15 +169,6 @@ func (p *Plan) checkSize() error {
 	return f
 }
 
-// addWhole notes a record of a key that loses all of them.
-func (f *finder) addWhole(ctx context.Context, r *kgo.Record) error {
-	k := keyIn{r.Partition, string(r.Key)}
-	if last, known := f.whole[k]; !known || last.Offset < r.Offset {
-		f.whole[k] = erasure.Record{Offset: r.Offset, Epoch: r.LeaderEpoch}
-	}
-	return f.add(ctx, r)
-}
-
 func (f *finder) findKeys(ctx context.Context) error {
 	parsed, err := keys.Parse(ctx, f.cl, f.Topic, f.selection.Keys, f.selection.Encoding)
 	if err != nil {
@@ -177,7 +176,11 @@ func (f *finder) findKeys(ctx context.Context) error {
 	}
 
 	o := keys.Options{NoSecrets: true, Progress: f.selection.Progress}
-	return keys.Each(ctx, f.cl, f.Topic, parsed, o, func(_ int, r *kgo.Record) error { return f.addWhole(ctx, r) })
+	add := f.addWhole
+	if f.selection.lettersOf != "" { // the key's digest would also cover the letters of other queues
+		add = f.add
+	}
+	return keys.Each(ctx, f.cl, f.Topic, parsed, o, func(_ int, r *kgo.Record) error { return add(ctx, r) })
 }
 
 func (f *finder) findPositions(ctx context.Context) error {
@@ -293,6 +296,25 @@ func (f *finder) checkVersions(ctx context.Context) error {
 	})
 }
 
+// checkViewRows refuses to erase a key that a view still has, because the view would write its row again.
+func (f *finder) checkViewRows(ctx context.Context) error {
+	if f.target.view == "" || len(f.whole) == 0 {
+		return nil
+	}
+
+	results, err := keys.Last(ctx, f.cl, f.Topic, keysOf(f.whole), keys.Options{})
+	if err != nil || !slices.ContainsFunc(results, func(r keys.Result) bool { return len(r.Live()) > 0 }) {
+		return err
+	}
+
+	return &failure.Error{
+		Code: failure.CodeUsage,
+		What: fmt.Sprintf("nothing was erased from topic %s", f.Topic),
+		Why:  fmt.Sprintf("%s still has a selected row, and would write it again", f.target.view),
+		Try:  "erase the records in the view's input first; if that is a stream, also rebuild the view",
+	}
+}
+
 // lastSelected returns the greatest selected offset of each key.
 func (f *finder) lastSelected() map[keyIn]int64 {
 	selected := map[keyIn]int64{}
@@ -307,7 +329,7 @@ func (f *finder) lastSelected() map[keyIn]int64 {
 	return selected
 }
 
-func keysOf(selected map[keyIn]int64) []keys.Key {
+func keysOf[T any](selected map[keyIn]T) []keys.Key {
 	distinct := map[string]bool{}
 	for k := range selected {
 		distinct[k.key] = true

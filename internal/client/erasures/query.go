@@ -8,6 +8,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -21,6 +22,13 @@ import (
 
 // Unsupported reports whether an error says that the cluster is Apache Kafka, or an earlier release.
 func Unsupported(err error) bool { return err != nil && failure.From(err).Code == failure.CodeNotHere }
+
+// LeavesGaps reports whether any topic of a cluster may have offsets without records, because the cluster can erase. Its
+// list of erasures does not tell: it forgets them, and gaps also come with imports, mirrors and restores.
+func LeavesGaps(ctx context.Context, cl *client.Client) bool {
+	_, err := askAny(ctx, cl, erasing.Query{List: &erasing.Filter{After: math.MaxInt64}})
+	return !Unsupported(err)
+}
 
 // ask sends a query to a broker.
 func ask(ctx context.Context, cl *client.Client, broker int32, q erasing.Query) (*erasing.Answer, error) {

@@ -3,8 +3,11 @@ package erasures
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,26 +15,36 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/settings"
-	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/erasing"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
-const keyPolicy = "cleanup.policy"
+const (
+	keyPolicy          = "cleanup.policy"
+	keyDeleteRetention = "delete.retention.ms"
+	keyTakesLetters    = "errors.deadletterqueue.group.enable"
+)
 
 // target is what an erasure has to know about its topic.
 type target struct {
 	kadm.TopicDetail
 	// hasVersions says that a key's last record replaces the earlier ones, and that readers have to learn of its deletion.
 	hasVersions bool
-	// mirror writes the topic, unless it is empty.
-	mirror string
+	// isCaptured says that it has the changes of a database's table.
+	isCaptured bool
+	isQueue    bool
+	// deleteRetention is how long readers have to learn of a deletion.
+	deleteRetention time.Duration
+	// mirror and view write the topic, unless they are empty. view is a title.
+	mirror, view string
 }
 
 // targetOf describes a topic, or says why no record of it can be erased.
-func targetOf(ctx context.Context, cl *client.Client, topic kadm.TopicDetail) (target, error) {
-	if err := checkKind(topic); err != nil {
+func targetOf(ctx context.Context, cl *client.Client, topic kadm.TopicDetail, events *eventCodec) (target, error) {
+	if err := checkName(topic); err != nil {
 		return target{}, err
 	}
 
@@ -40,36 +53,41 @@ func targetOf(ctx context.Context, cl *client.Client, topic kadm.TopicDetail) (t
 		return target{}, err
 	}
 
-	q := settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{topic.Topic}, Keys: []string{keyPolicy, mirroring.KeyName}}
+	q := settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{topic.Topic}}
 	configs := settings.Describe(ctx, cl, q)[topic.Topic]
 	if f := configs.Failure("could not find out whether topic %s is compacted", topic.Topic); f != nil {
 		return target{}, f
 	}
 
-	return target{
-		TopicDetail: topic,
-		hasVersions: slices.Contains(config.SplitList(configs.Value(keyPolicy)), "compact"),
-		mirror:      strings.TrimSpace(configs.Value(mirroring.KeyName)),
-	}, nil
-}
-
-// checkKind refuses the topics whose owners need all their records.
-func checkKind(topic kadm.TopicDetail) error {
-	refusal := &failure.Error{Code: failure.CodeUsage, What: fmt.Sprintf("records of topic %s cannot be erased", topic.Topic)}
-	switch {
-	case topic.IsInternal:
-		refusal.Why = "it is the state of a coordinator"
-		refusal.Try = "klamm group delete, to remove a group's offsets"
-	case strings.HasSuffix(topic.Topic, "-changelog"):
-		refusal.Why = "it is the state of a job, which would no longer agree with its copies on disk"
-		refusal.Try = "erase the records in the job's input; the state follows the deletes"
-	case topics.OfService(topic.Topic):
-		refusal.Why = "it is the state of a service"
-		refusal.Try = "erase the records in the input, or delete the connector, query or schema that they belong to"
-	default:
-		return nil
+	retention, _ := configs.Int(keyDeleteRetention)
+	t := target{
+		TopicDetail:     topic,
+		hasVersions:     slices.Contains(config.SplitList(configs.Value(keyPolicy)), "compact"),
+		isQueue:         queue.IsQueue(map[string]string{queue.KeyEnable: configs.Value(queue.KeyEnable)}),
+		deleteRetention: time.Duration(min(retention, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond,
+		mirror:          strings.TrimSpace(configs.Value(mirroring.KeyName)),
 	}
-	return refusal
+
+	// A delete would be one more job there, whatever the records look like.
+	takesLetters, _ := strconv.ParseBool(configs.Value(keyTakesLetters))
+	if t.isQueue || !t.hasVersions && (takesLetters || configs.Value(delay.KeyTarget) != "") {
+		return t, nil
+	}
+
+	users, err := findUsers(ctx, cl, topic.Topic)
+	if err != nil {
+		return target{}, failure.Wrap(err, "could not find out which jobs use topic %s", topic.Topic)
+	}
+	if err := users.check(topic.Topic, t.hasVersions); err != nil {
+		return target{}, err
+	}
+	if t.isCaptured, err = isCaptured(ctx, cl, topic.Topic, events); err != nil {
+		return target{}, err
+	}
+
+	t.view = users.view
+	t.hasVersions = t.hasVersions || t.isCaptured || users.isTable
+	return t, nil
 }
 
 // checkDeletes refuses to append deletes to a topic that takes no records from producers.

@@ -116,7 +116,7 @@ var suites = []suite{
 		maySkip: []string{
 			"acl", "backup", "cluster", "cluster_recover", "cluster_restore", "connect", "connect_server", "group_history", "grow",
 			"local", "login", "mirror", "node", "node_balancer", "queue", "records_avro_json", "records_csv_schema",
-			"schema", "scrub", "secure", "topic_erase", "topic_grow", "topic_pending", "topic_restore",
+			"schema", "scrub", "secure", "topic_erase", "topic_erase_kinds", "topic_grow", "topic_pending", "topic_restore",
 		},
 	},
 	{

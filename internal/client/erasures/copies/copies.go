@@ -11,8 +11,6 @@ import (
 	"github.com/klamm/klamm/internal/client/erasures"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/client/impact"
-	"github.com/klamm/klamm/internal/client/reports"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/protocol/erasing"
 )
@@ -33,14 +31,14 @@ func Describe(ctx context.Context, cl *client.Client, f erasing.Filter, sqlServe
 		notes = append(notes, "restore points are not listed: "+failure.Text(err))
 	}
 
-	jobs := impact.FindJobs(ctx, cl, sqlServer)
+	jobs := findJobCopies(ctx, cl, sqlServer)
 	for i := range all {
 		e := &all[i]
 		addDeleted(e, deleted)
 		e.Copies = append(e.Copies, stored.copiesOf(e)...)
-		addJobs(e, jobs.Using(e.Topic))
+		e.Copies = append(e.Copies, jobs.of(ctx, e.Topic)...)
 	}
-	return all, append(notes, jobs.Notes()...), nil
+	return all, append(notes, jobs.jobs.Notes()...), nil
 }
 
 // addDeleted adds the earlier topics with the same name. A restore that has replaced one leaves it with the same records.
@@ -52,20 +50,6 @@ func addDeleted(e *erasures.Erasure, deleted []topics.Deleted) {
 				Detail: "an earlier topic of this name can be restored as it was; klamm topic purge removes it",
 			})
 		}
-	}
-}
-
-func addJobs(e *erasures.Erasure, uses []impact.Use) {
-	for _, use := range uses {
-		if use.Role != impact.Reads {
-			continue
-		}
-
-		detail := "it reads the topic, and keeps what it has written or stored"
-		if use.Kind == reports.Mirror {
-			detail = "a copy in Klamm follows the erasure, and one in Apache Kafka keeps the records"
-		}
-		e.Copies = append(e.Copies, erasures.Copy{Kind: erasures.InJob, Name: use.Title, Detail: detail})
 	}
 }
 
