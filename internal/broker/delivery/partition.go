@@ -37,7 +37,8 @@ type Partition struct {
 	timer      *time.Timer
 	watchers   [2]map[replica.Waker]struct{}
 	settings   Settings
-	letterErr  error // why the dead letters wait, or nil
+	letterErr  error   // why the dead letters wait, or nil
+	erased     []int64 // sorted offsets; replaced, and never changed
 }
 
 // Event is what wakes a Watch.
@@ -166,6 +167,9 @@ func (p *Partition) changed() {
 	if p.err != nil || p.state == nil {
 		return
 	}
+	if len(p.erased) > 0 && p.state.Cancel(p.erased) {
+		p.wake(OnRecords) // the next records of their keys
+	}
 	if dropped := p.state.TakeDropped(); dropped.Records > 0 {
 		p.noteDropped(dropped)
 	}
@@ -256,6 +260,7 @@ func (p *Partition) load(ctx context.Context) {
 		p.state, p.stateEpoch = state, epoch
 		p.refresh(time.Now())
 		p.state.Resume(p.set.instant(), &p.settings.Options)
+		p.noteErased(p.set.latest())
 		p.changed()
 		p.wake(OnRecords)
 	}

@@ -107,6 +107,7 @@ func (s *Set) resume(q queuePartition, stored wire.ReadShareGroupStateResponsePa
 	options := s.Settings(q.key.Group).forTopic(q.key.Group).Options
 	state.StartMoved(q.replica.Start())
 	state.Resume(s.instant(), &options)
+	state.Cancel(erasedIn(s.latest(), q.replica, q.key, state.Start()))
 	return state, nil
 }
 

@@ -67,7 +67,7 @@ func (p *Partition) Read(now time.Time, max int, out *Records) error {
 	p.refresh(now)
 	offset, ok := p.state.Next(now, &p.settings.Options)
 	ok = ok && p.mayDeliver()
-	settings := p.settings
+	settings, erased := p.settings, p.erased
 	p.mu.Unlock()
 	if !ok {
 		return nil
@@ -82,11 +82,11 @@ func (p *Partition) Read(now time.Time, max int, out *Records) error {
 	} else if err != nil {
 		return err
 	}
-	return out.index(p.replica.Log(), offset, &settings, p.set.cfg.Codecs)
+	return out.index(p.replica.Log(), offset, &settings, erased, p.set.cfg.Codecs)
 }
 
 // index notes where the batches are, and which of them hold records for the group.
-func (r *Records) index(l *commitlog.Log, offset int64, s *Settings, codecs *record.Codecs) error {
+func (r *Records) index(l *commitlog.Log, offset int64, s *Settings, erased []int64, codecs *record.Codecs) error {
 	data := r.read.Data.Bytes()
 	r.span.First, r.span.Last = offset, offset-1
 	aborted := r.read.Aborted
@@ -104,10 +104,10 @@ func (r *Records) index(l *commitlog.Log, offset int64, s *Settings, codecs *rec
 			aborted = ended(aborted, b)
 			continue
 		}
-		if b.IsTransactional() && isAborted(aborted, b) {
+		if b.Count() == 0 || b.IsTransactional() && isAborted(aborted, b) {
 			continue
 		}
-		r.span.Batches = append(r.span.Batches, span)
+		r.span.Batches = appendWithout(r.span.Batches, span, erased)
 		if s.Ordered {
 			err := b.Each(codecs, record.OutputLimit(l.Options().MaxMessageBytes), func(rec record.Record) error {
 				r.span.Keys = append(r.span.Keys, share.Key{Offset: rec.Offset, Hash: hash(rec.Key)})

@@ -150,6 +150,9 @@ func (s *Set) Observe(delta *metadata.Delta, image *metadata.Image) {
 			}
 		}
 	}
+	if delta.Erasures {
+		s.observeErasures(image)
+	}
 	for _, resource := range delta.Configs {
 		if resource.Type == metadata.GroupResource { // its queue may have been resumed
 			for _, p := range s.ofGroup(resource.Name) {
