@@ -103,6 +103,10 @@ func (w *worker) deliver(ctx context.Context) error {
 		return err
 	}
 
+	if _, err := w.lookForErasures(ctx); err != nil { // those so far do not concern this session
+		return err
+	}
+
 	fetchBytes := min(scanBytes, max(w.memory.perTopic(w.memory.limit/4), minReadyBytes))
 	queueBytes := min(readyBytes, int(w.memory.limit/8))
 	s := &session{
@@ -164,6 +168,9 @@ func (s *session) run(ctx context.Context) error {
 		if err == nil {
 			err = s.round(ctx)
 		}
+		if err == nil {
+			err = s.checkErasuresIfDue(ctx)
+		}
 		if err != nil {
 			return err
 		}
@@ -178,6 +185,9 @@ func (s *session) run(ctx context.Context) error {
 
 // commit stores what write appends and the checkpoints of some partitions, all or none.
 func (s *session) commit(ctx context.Context, changed []*partition, write func(context.Context) error) error {
+	if err := s.checkErasures(ctx); err != nil {
+		return err
+	}
 	if err := s.store.commit(ctx, changed, write); err != nil {
 		return err
 	}
@@ -223,7 +233,7 @@ func (s *session) finishLoad(ctx context.Context, result loadResult) error {
 	if result.err != nil {
 		err := fmt.Errorf("read partition %d: %w", p.index, result.err)
 		if errors.Is(err, errGone) {
-			return err
+			return cmp.Or(s.checkErasures(ctx), err)
 		}
 
 		p.failed()
@@ -254,6 +264,9 @@ func (s *session) renew(ctx context.Context, p *partition, old []message) error 
 
 		return s.store.takeRefusal(s.topic.Name, p.index).Err
 	})
+	if errors.Is(err, errErased) {
+		return err
+	}
 	if err != nil {
 		s.renewAfter = time.Now().Add(renewPause).UnixMilli()
 		return fmt.Errorf("append old records again: %w", err)

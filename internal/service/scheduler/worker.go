@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/delays"
+	"github.com/klamm/klamm/internal/client/erasures"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/service"
@@ -36,8 +37,10 @@ type worker struct {
 	cl *client.Client // for the group and for loads
 
 	// Only the running session uses these.
-	retry      backoff.Backoff
-	renewAfter int64
+	retry          backoff.Backoff
+	renewAfter     int64
+	erasures       *erasures.Watch
+	erasuresSeenAt time.Time
 
 	mu           sync.Mutex // guards what follows
 	current      status
@@ -83,10 +86,14 @@ func (w *worker) lead(ctx context.Context) {
 	defer w.succeeded() // what it could not do is now up to another scheduler
 
 	w.retry = backoff.New(firstRetry, lastRetry)
+	w.erasures = erasures.NewWatch(w.topic.Name)
 	for {
 		err := w.deliver(ctx)
 		if ctx.Err() != nil {
 			return
+		}
+		if errors.Is(err, errErased) {
+			continue
 		}
 
 		w.logger.Warn("delayed records cannot be delivered; the scheduler starts again from its checkpoints",
