@@ -44,6 +44,7 @@ func viewTopicConfigs() map[string]string {
 		"segment.bytes":         "67108864",
 		"segment.ms":            "600000",
 		"min.compaction.lag.ms": "300000",
+		"max.compaction.lag.ms": "86400000", // so that an erased row also leaves a quiet view
 	}
 }
 

@@ -299,6 +299,9 @@ func (in *Instance) runWithStores(ctx context.Context, first *topics) error {
 	}
 	start(func(ctx context.Context) error { in.restorer.fetcher.Run(ctx); return nil })
 	start(in.maintain)
+	if in.o.Topology.IsPool() {
+		start(in.compactViews)
+	}
 	err = in.restorer.startGlobals(threadsCtx, first, start)
 	if err == nil {
 		err = in.runThreads(threadsCtx)

@@ -244,6 +244,7 @@ func pooledChangelogConfigs() map[string]string {
 		"max.message.bytes":      "8388608", // an entry may hold the rows of several inputs
 		"segment.bytes":          "67108864",
 		"segment.ms":             "3600000",
+		"max.compaction.lag.ms":  "86400000", // so that an erased row also leaves a quiet view
 	}
 }
 
