@@ -129,6 +129,7 @@ func connect() Role {
 	return Role{Name: Connect, Doc: "runs Connect", Service: true, Grants: []Grant{
 		allow(topics("*"), auth.Create, auth.Read, auth.Write, auth.AlterConfigs).to("run connectors for any topic"),
 		allow(topics("connect-configs-klamm-java*", "connect-status-klamm-java*"), auth.Delete).to("run Java's workers"),
+		allow(topics("connect-configs"), auth.Delete).to("erase the secrets of deleted connectors"),
 		allow(groups("*"), auth.Read, auth.Delete).to("run sinks in any group, and reset their offsets"),
 		allow(transactions("connect-cluster-*"), auth.Write).to("store connectors, and write exactly once"),
 	}}

@@ -176,6 +176,9 @@ func (h *Herder) put(ctx context.Context, name string, target store.Target, next
 		}
 		return records, nil
 	})
+	if err == nil && !created {
+		h.limitLag(ctx, store.Connector{Runtime: placed.runtime})
+	}
 	return info, created, err
 }
 
@@ -255,32 +258,18 @@ func (h *Herder) Delete(ctx context.Context, name string) error {
 		return err
 	}
 
-	h.forgetSecrets(ctx, deleted)
 	if deleted.InJava() {
 		// Java's workers then treat a new connector of this name as new. If this fails, they get the change a moment later.
 		_ = h.java.Load().Align(ctx, name)
 		_ = h.java.Load().ResetTopics(ctx, name)
 	}
+	h.eraseSecrets(ctx, deleted)
+
 	// Their workers do this too, unless they have crashed.
 	for task := -1; task < len(deleted.Tasks); task++ {
 		h.statuses.Delete(store.Job{Connector: name, Task: task})
 	}
 	return h.forgetTopics(ctx, name)
-}
-
-// forgetSecrets makes sure that compaction removes the passwords of a deleted connector from the config topics.
-func (h *Herder) forgetSecrets(ctx context.Context, deleted store.Connector) {
-	if h.o.Mode == Standalone { // it keeps them in memory
-		return
-	}
-
-	topics := []store.Topic{h.o.Worker.Topic("config")}
-	if deleted.InJava() {
-		topics = append(topics, store.Topic{Name: topics[0].Name + spec.JavaSuffix})
-	}
-	for _, t := range topics {
-		_ = t.LimitLag(ctx, h.cl) // the connector is deleted anyway, and the next deletion tries again
-	}
 }
 
 // SetTarget resumes, pauses or stops a connector. A stopped one has no tasks.
