@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/acls"
+	"github.com/klamm/klamm/internal/client/erasures"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/settings"
 )
@@ -57,9 +58,9 @@ func count(a *app.App) *cobra.Command {
   klamm topic count orders --exact
   klamm topic count orders --by hour --range @-1d:now
   klamm topic count orders --by key -n 10        # the 10 keys with the most records`,
-		Long: "Count the committed records of topics. If compaction or transactions may have left gaps between\n" +
-			"their offsets, the command reads them. Above 10 million offsets it gives an upper bound instead,\n" +
-			"unless you add --exact, --by key or --by hour.\n\n" + recordcmd.RangeHelp,
+		Long: "Count the committed records of topics. If compaction, transactions or erasures may have left gaps\n" +
+			"between their offsets, the command reads them. Above 10 million offsets it gives an upper bound\n" +
+			"instead, unless you add --exact, --by key or --by hour.\n\n" + recordcmd.RangeHelp,
 	}
 	form := app.OutputFlag(c)
 	f := c.Flags()
@@ -94,7 +95,7 @@ func count(a *app.App) *cobra.Command {
 			rows = rows[:min(*top, len(rows))]
 		}
 		if mayBeHigh(rows) {
-			a.Say("the counts may be too high, because compaction and transactions leave gaps; --exact reads the records")
+			a.Say("the counts may be too high, because compaction, transactions and erasures leave gaps; --exact reads the records")
 		}
 		if err := app.PrintList(a, form, tallies(rows, *by)); err != nil {
 			return err
@@ -148,9 +149,9 @@ func (s *scan) quickly(ctx context.Context, by string) ([]tally, error) {
 func (s *scan) ofOffsets(ctx context.Context, by string) ([]tally, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout())
 	defer cancel()
-	// Offsets can lack a record in compacted topics, and in all topics if transactions are used.
+	// Offsets can lack a record in compacted topics, and in all topics if transactions are used or records can be erased.
 	found, err := s.cl.Admin.ListTopicsWithInternal(ctx, "__transaction_state")
-	transactions := err != nil || found["__transaction_state"].Err == nil
+	allHaveGaps := err != nil || found["__transaction_state"].Err == nil || erasures.LeavesGaps(ctx, s.cl)
 	configs := settings.Describe(ctx, s.cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: s.topics, Keys: []string{"cleanup.policy"}})
 	var rows []tally
 	for _, span := range s.spans {
@@ -162,7 +163,7 @@ func (s *scan) ofOffsets(ctx context.Context, by string) ([]tally, error) {
 			t.Partition = &span.Partition
 		}
 		t.Records += span.Len()
-		t.AtMost = t.Records > 0 && (transactions || configs[span.Topic].Value("cleanup.policy") != "delete")
+		t.AtMost = t.Records > 0 && (allHaveGaps || configs[span.Topic].Value("cleanup.policy") != "delete")
 	}
 	return rows, nil
 }
