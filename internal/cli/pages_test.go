@@ -167,6 +167,8 @@ func startPage(t *testing.T, path string) *page {
 			"--override", "super.users=User:ANONYMOUS")
 	case "docs/operate/secure.md":
 		args = append(args, "--secure="+filepath.Join(p.dir, "klamm-secure"))
+	case "docs/operate/erase.md":
+		args = append(args, "--tier", filepath.Join(p.dir, "klamm-tier"))
 	case tieredPage, backupPage:
 		args = []string{
 			"--tier", filepath.Join(p.dir, "klamm-tier"),
