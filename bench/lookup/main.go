@@ -1,5 +1,5 @@
 // Command lookup measures lookups by key over REST, in a topic and in one of a tenth of its size, beside a scan by kcat.
-// It fails if it misses a target. It needs Linux and kcat, and uses only 127.0.0.1.
+// Then it erases a key. It fails if it misses a target. It needs Linux and kcat, and uses only 127.0.0.1.
 //
 //	go run ./bench/lookup -klamm ./klamm
 package main
@@ -74,11 +74,16 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	return report(small, large, memory)
+
+	erased, err := large.eraseKey(ctx, s)
+	if err != nil {
+		return err
+	}
+	return report(small, large, memory, erased)
 }
 
 // report prints the results, and returns the targets that they miss.
-func report(small, large *topic, memory float64) (missed error) {
+func report(small, large *topic, memory float64, erased erasure) (missed error) {
 	fmt.Println("| keys | first lookup | index built after | p50 | p99 | scan by kcat | scan / p99 | index, bytes a record |")
 	fmt.Println("|--:|--:|--:|--:|--:|--:|--:|--:|")
 	for _, t := range []*topic{small, large} {
@@ -93,6 +98,8 @@ func report(small, large *topic, memory float64) (missed error) {
 	}
 	fmt.Printf("\nTen times the keys take %.2f times as long at p50, and %.2f at p99. Both indexes take %.0f KiB of memory.\n",
 		growth(50), growth(99), memory/1024)
+	fmt.Printf("Erasing one key among %d MB takes %s, and rewrites %d of %d segments, with %d MB.\n",
+		erased.bytes/1e6, erased.took.Round(time.Millisecond), erased.rewritten, erased.segments, erased.rewrittenBytes/1e6)
 
 	check := func(holds bool, format string, args ...any) {
 		if !holds {
@@ -104,5 +111,6 @@ func report(small, large *topic, memory float64) (missed error) {
 	check(max(growth(50), growth(99)) <= maxGrowth, "at most %d times as long with ten times the keys", maxGrowth)
 	check(large.bytesPerRecord() <= maxBytesPerRecord, "%d bytes a record on disk", maxBytesPerRecord)
 	check(memory <= keyindex.DefaultMemoryBytes, "%d MiB of memory", keyindex.DefaultMemoryBytes>>20)
+	check(erased.rewritten == 1, "an erasure that rewrites only the segment with the key")
 	return missed
 }
