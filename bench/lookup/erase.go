@@ -26,7 +26,8 @@ func (t *topic) eraseKey(ctx context.Context, s *setup) (e erasure, err error) {
 	}
 
 	began := time.Now()
-	command := exec.CommandContext(ctx, *klamm, "-b", s.broker, "topic", "erase", t.name, "--key", string(keyOf(t.keys/2)), "-y", "--wait")
+	key := string(keyOf(t.keys / 2))
+	command := exec.CommandContext(ctx, *klamm, "-b", s.broker, "topic", "erase", t.name, "--key", key, "-y", "--wait")
 	if out, err := command.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("erased 1 record")) {
 		return e, fmt.Errorf("the erasure has failed (%v): %s", err, out)
 	}

@@ -15,8 +15,8 @@ import (
 // lets a consumer reach the end of the partition, which Kafka Streams and Connect wait for.
 
 const (
-	// oldestEmptyFetch is the first version of Fetch whose answer may consist of an empty batch. kafka-go uses earlier ones. Their
-	// consumers wait before the empty batches at the end, until a record follows.
+	// oldestEmptyFetch is the first version of Fetch whose answer may consist of an empty batch. kafka-go uses earlier ones.
+	// Their consumers wait before the empty batches at the end, until a record follows.
 	oldestEmptyFetch = 11
 
 	// emptyStep is how much is read at a time where batches are empty, and maxEmptySteps how often. That is enough for two

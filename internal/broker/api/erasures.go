@@ -129,9 +129,11 @@ func (api *erasureAPI) list(c *rpc.Call, f *erasing.Filter, answer *erasing.Answ
 			continue
 		}
 
-		// The digests of keys would tell whoever guesses a key that it was there.
+		// The digests of keys would let anybody confirm a guessed key.
 		mayRead := api.sees(c, auth.Read, auth.Topic, name)
-		if !mayRead && !api.sees(c, auth.Delete, auth.Topic, name) && !(isOperator && api.sees(c, auth.Describe, auth.Topic, name)) {
+		mayList := mayRead || api.sees(c, auth.Delete, auth.Topic, name) ||
+			isOperator && api.sees(c, auth.Describe, auth.Topic, name)
+		if !mayList {
 			continue
 		}
 		if f.WithRecords && mayRead {
@@ -139,7 +141,8 @@ func (api *erasureAPI) list(c *rpc.Call, f *erasing.Filter, answer *erasing.Answ
 			records += erasure.Size(e.Parts)
 		}
 
-		if answer.Erasures = append(answer.Erasures, s); records >= erasing.MaxRecords {
+		answer.Erasures = append(answer.Erasures, s)
+		if records >= erasing.MaxRecords {
 			answer.More = e.ID < answer.Latest
 			return
 		}

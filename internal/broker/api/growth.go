@@ -72,7 +72,9 @@ func (api *growthAPI) describe(ctx context.Context, c *rpc.Call, encoded []byte,
 
 // checkQueue refuses partitions for an ordered queue with unfinished jobs, unless their readers will be held back. Otherwise a
 // key's next job could run before its earlier ones.
-func (api *growthAPI) checkQueue(ctx context.Context, image *metadata.Image, name string, count int32, action growth.Action) error {
+func (api *growthAPI) checkQueue(
+	ctx context.Context, image *metadata.Image, name string, count int32, action growth.Action,
+) error {
 	t, configs := image.Topic(name), image.Config(metadata.TopicResource, name)
 	switch {
 	case api.engine == nil, t == nil, int(count) <= len(t.Partitions), action == growth.Open:

@@ -112,7 +112,9 @@ func (api *lookupAPI) search(
 	if request != nil {
 		var found keyindex.Found
 		found, err = request.Search(w.store, log, asked.From, result.Reached)
-		result.Reached, result.Batches, result.Sealed = found.Reached, found.Batches, found.Sealed
+		result.Reached = found.Reached
+		result.Batches = found.Batches
+		result.Sealed = found.Sealed
 	}
 
 	// Only a follower truncates its log, and a log that has moved to another directory is closed.

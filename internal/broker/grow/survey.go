@@ -164,7 +164,12 @@ func (s *survey) awaitedProducers() []growth.Producer {
 		for i := range r.Writers {
 			w := &r.Writers[i]
 			if v := known.judge(w, r.Watched); v != done {
-				awaited = append(awaited, growth.Producer{ClientID: w.Client.ID, Address: w.Address, Broker: broker, Informed: v == draining})
+				awaited = append(awaited, growth.Producer{
+					ClientID: w.Client.ID,
+					Address:  w.Address,
+					Broker:   broker,
+					Informed: v == draining,
+				})
 			}
 		}
 	}

@@ -143,7 +143,8 @@ func (r rewriter) partition(ctx context.Context, p *points.Partition, erased era
 	for i, page := range p.Pages {
 		if erased.Overlaps(base, page.End-1) {
 			bytes, err := r.page(ctx, p, &next.Pages[i], erased)
-			if written += bytes; err != nil {
+			written += bytes
+			if err != nil {
 				return p, written, err
 			}
 		}
@@ -175,7 +176,9 @@ func (r rewriter) page(ctx context.Context, p *points.Partition, page *points.Pa
 }
 
 // ranges gives new pieces to those of the ranges that have erased records.
-func (r rewriter) ranges(ctx context.Context, p *points.Partition, ranges []points.Range, erased erasure.Set) (written int64, err error) {
+func (r rewriter) ranges(
+	ctx context.Context, p *points.Partition, ranges []points.Range, erased erasure.Set,
+) (written int64, err error) {
 	for i, old := range ranges {
 		if old.End <= p.From || !erased.Overlaps(old.Base, old.End-1) { // the object of the first kind may be gone
 			continue

@@ -145,7 +145,8 @@ func (g *getting) note(result keys.Result, isOneOfMany bool) string {
 			}
 			return fmt.Sprint(r.Partition)
 		})
-		return fmt.Sprintf("key %s is in partitions %s, which have no order; the newest timestamp comes last", key, humanize.List(places))
+		return fmt.Sprintf("key %s is in partitions %s, which have no order; the newest timestamp comes last",
+			key, humanize.List(places))
 	case isQuiet:
 		return ""
 	case len(result.Records) == 0:

@@ -66,7 +66,12 @@ func awaitErasures(ctx context.Context, a *app.App, cl *client.Client, filter er
 		}
 	})
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return &failure.Error{Code: failure.CodeTimeout, What: "the erasure is not done yet, and goes on", Why: awaited, Try: "klamm topic erasures --wait"}
+		return &failure.Error{
+			Code: failure.CodeTimeout,
+			What: "the erasure is not done yet, and goes on",
+			Why:  awaited,
+			Try:  "klamm topic erasures --wait",
+		}
 	}
 	return err
 }
@@ -80,7 +85,7 @@ func printErasures(ctx context.Context, a *app.App, form *app.Form, cl *client.C
 		return err
 	}
 	if len(all) == 0 && filter.Request != "" {
-		return failure.NotFound("erasure", filter.Request, "klamm topic erasures, which lists those of the last 30 days")
+		return failure.NotFound("erasure", filter.Request, "klamm topic erasures, which lists the last 30 days")
 	}
 
 	list := app.List[erasures.Erasure]{Items: all, Columns: []app.Column[erasures.Erasure]{

@@ -51,7 +51,8 @@ confirmation.`,
 				}
 			}
 
-			a.Say("%s %s of topic %s", app.Verb(*harm.DryRun, "opened", "would open"), humanize.Count(len(s.Held), "partition"), t.Topic)
+			a.Say("%s %s of topic %s",
+				app.Verb(*harm.DryRun, "opened", "would open"), humanize.Count(len(s.Held), "partition"), t.Topic)
 			return nil
 		})
 	}
@@ -124,8 +125,9 @@ func awaitLine(ctx context.Context, a *app.App, cl *client.Client, topic string)
 func stillHeld(topic string, last *growth.Status, limit time.Duration) error {
 	f := &failure.Error{
 		Code: failure.CodeTimeout,
-		What: fmt.Sprintf("the new partitions of topic %s are not open after %s; the brokers go on waiting", topic, humanize.Duration(limit)),
-		Try:  "klamm topic describe " + humanize.Quote(topic) + ", or " + topics.OpenCommand(topic),
+		What: fmt.Sprintf("the new partitions of topic %s are not open after %s; the brokers go on waiting",
+			topic, humanize.Duration(limit)),
+		Try: "klamm topic describe " + humanize.Quote(topic) + ", or " + topics.OpenCommand(topic),
 	}
 	if last != nil {
 		f.Why = topics.HeldText(*last)

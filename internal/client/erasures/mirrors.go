@@ -43,7 +43,8 @@ func PartsOf(ctx context.Context, cl *client.Client, id erasing.ID) ([]erasure.P
 		return nil, err
 	}
 	if len(answer.Erasures) == 0 || answer.Erasures[0].ID != id || len(answer.Erasures[0].Parts) == 0 {
-		return nil, fmt.Errorf("the records of the erasure of %s are not listed; that needs read on the topic", humanize.Time(int64(id)))
+		return nil, fmt.Errorf("the records of the erasure of %s are not listed; that needs read on the topic",
+			humanize.Time(int64(id)))
 	}
 	return answer.Erasures[0].Parts, nil
 }
@@ -65,8 +66,8 @@ func Locate(ctx context.Context, cl *client.Client, topic string, partition int3
 // runningMirror is how long a mirror counts as running after its last question.
 const runningMirror = 10 * time.Second
 
-// mirrorsBehind returns the mirrors that any broker knows, and that have not applied an erasure, sorted by name. A mirror may have
-// asked several brokers, so their best news counts.
+// mirrorsBehind returns the mirrors that any broker knows, and that have not applied an erasure, sorted by name. A mirror may
+// have asked several brokers, so their best news counts.
 func mirrorsBehind(answers map[int32]*erasing.Answer, id erasing.ID) []erasing.Mirror {
 	byID := map[string]erasing.Mirror{}
 	for _, answer := range answers {
@@ -85,7 +86,11 @@ func mirrorsBehind(answers map[int32]*erasing.Answer, id erasing.ID) []erasing.M
 func isRunning(m erasing.Mirror) bool { return m.SilentMs < runningMirror.Milliseconds() }
 
 func copyIn(m erasing.Mirror) Copy {
-	c := Copy{Kind: InMirror, Name: m.Name, Detail: "it is erasing them in its cluster; klamm mirror describe there shows if that fails"}
+	c := Copy{
+		Kind:   InMirror,
+		Name:   m.Name,
+		Detail: "it is erasing them in its cluster; klamm mirror describe there shows if that fails",
+	}
 	if !isRunning(m) {
 		silent := humanize.Duration((time.Duration(m.SilentMs) * time.Millisecond).Round(time.Second))
 		c.Detail = fmt.Sprintf("it has not run for %s; if it copies the topic, it erases them when it continues", silent)

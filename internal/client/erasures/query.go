@@ -122,7 +122,9 @@ func List(ctx context.Context, cl *client.Client, f erasing.Filter) (*erasing.An
 
 // Submit has the controller accept the erasure of some parts, which are sorted by partition, and returns the last id. It can be
 // repeated with the same arguments.
-func Submit(ctx context.Context, cl *client.Client, request string, topic [16]byte, parts []erasure.Part) (last erasing.ID, err error) {
+func Submit(
+	ctx context.Context, cl *client.Client, request string, topic [16]byte, parts []erasure.Part,
+) (last erasing.ID, err error) {
 	for _, some := range erasing.Split(parts) {
 		r := &erasing.Request{Name: request, TopicID: points.UUID(topic), Parts: some}
 		answer, err := askAny(ctx, cl, erasing.Query{Erase: r})

@@ -41,7 +41,9 @@ func (e *explainer) shareGroup(ctx context.Context, g shares.Description, topics
 
 	growing := e.findGrowths(ctx)
 	open := g
-	open.Offsets = slices.DeleteFunc(slices.Clone(g.Offsets), func(o shares.Offset) bool { return growing.holds(o.Topic, o.Partition) })
+	open.Offsets = slices.DeleteFunc(slices.Clone(g.Offsets), func(o shares.Offset) bool {
+		return growing.holds(o.Topic, o.Partition)
+	})
 
 	found, held := shareCauses(open, deliveries, facts, rules, e.cl.Now())
 	found = append(found, e.growthCauses(growing, facts)...)

@@ -32,7 +32,8 @@ func judgeHeldPartitions(all []growth.Status, now time.Time) []Result {
 		return nil
 	}
 
-	summary := "the new partitions of " + humanize.Some(client.Map(all, func(s growth.Status) string { return s.Topic }), 3, "more") + " are held"
+	names := client.Map(all, func(s growth.Status) string { return s.Topic })
+	summary := "the new partitions of " + humanize.Some(names, 3, "more") + " are held"
 	lines := append([]string{summary}, client.Map(all, topics.HeldText)...)
 
 	result := Result{Check: HeldPartitions, Status: statusOK, Detail: strings.Join(lines, "\n")}

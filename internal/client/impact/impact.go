@@ -130,7 +130,8 @@ func (i Impact) Warnings() (all []string) {
 		all = append(all, fmt.Sprintf("the change of topic %s deletes %s", i.Topic, i.LossText()))
 	}
 	if i.StrandsKeys {
-		all = append(all, fmt.Sprintf("topic %s is compacted, so more partitions lose %s; %s", i.Topic, StrandedKeys, ReplayAdvice(i.Topic)))
+		all = append(all, fmt.Sprintf("topic %s is compacted, so more partitions lose %s; %s",
+			i.Topic, StrandedKeys, ReplayAdvice(i.Topic)))
 	}
 	if i.Disorder != "" {
 		all = append(all, fmt.Sprintf("topic %s loses %s", i.Topic, i.Disorder))

@@ -89,7 +89,8 @@ func delayedDisorder(ctx context.Context, cl *client.Client, delayTopics []strin
 		case err != nil:
 			return "the order of its delayed jobs, if " + name + " has any"
 		case pending.Records > 0:
-			return fmt.Sprintf("the order of %s, because a delayed job keeps its partition", humanize.Count(pending.Records, "delayed job"))
+			return fmt.Sprintf("the order of %s, because a delayed job keeps its partition",
+				humanize.Count(pending.Records, "delayed job"))
 		}
 	}
 	return ""
@@ -97,13 +98,15 @@ func delayedDisorder(ctx context.Context, cl *client.Client, delayTopics []strin
 
 // ReplayAdvice names the way to more partitions that keeps a compacted topic right.
 func ReplayAdvice(topic string) string {
-	return fmt.Sprintf("create a topic with more partitions instead, and fill it with klamm topic replay %s NEW", humanize.Quote(topic))
+	return fmt.Sprintf("create a topic with more partitions instead, and fill it with klamm topic replay %s NEW",
+		humanize.Quote(topic))
 }
 
 // GrowthNote says what becomes of the order of keys in a topic that goes from one number of partitions to another.
 func GrowthNote(ctx context.Context, cl *client.Client, from, to int) string {
 	if growth.KeepsOrder(from, to) && topics.CanHold(ctx, cl) {
-		return "active groups get each key's records in order; a reader that starts later may get a key's new records before its old ones"
+		return "active groups get each key's records in order; " +
+			"a reader that starts later may get a key's new records before its old ones"
 	}
 	return "with more partitions, most keys go to another partition; their older records do not move"
 }

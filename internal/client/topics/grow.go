@@ -51,7 +51,9 @@ func newPartitionsRequest(cl *client.Client, action growth.Action, names []strin
 }
 
 // askForPartitions returns a failure for each topic that was refused. format says what has failed, with the topic's name.
-func askForPartitions(ctx context.Context, cl *client.Client, q *kmsg.CreatePartitionsRequest, format string) map[string]*failure.Error {
+func askForPartitions(
+	ctx context.Context, cl *client.Client, q *kmsg.CreatePartitionsRequest, format string,
+) map[string]*failure.Error {
 	fails := map[string]*failure.Error{}
 
 	response, err := q.RequestWith(ctx, cl)

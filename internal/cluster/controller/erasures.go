@@ -97,7 +97,13 @@ func nextErasure(img *metadata.Image, env *Env) erasing.ID {
 }
 
 func newErasure(id erasing.ID, topic *metadata.Topic, request string, parts []erasure.Part) *erasing.Erasure {
-	e := &erasing.Erasure{ID: id, Request: request, Topic: topic.Name, TopicIDs: []points.UUID{points.UUID(topic.ID)}, Parts: parts}
+	e := &erasing.Erasure{
+		ID:       id,
+		Request:  request,
+		Topic:    topic.Name,
+		TopicIDs: []points.UUID{points.UUID(topic.ID)},
+		Parts:    parts,
+	}
 	for _, earlier := range topic.Origin.IDs() {
 		e.TopicIDs = append(e.TopicIDs, points.UUID(earlier))
 	}

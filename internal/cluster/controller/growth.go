@@ -142,7 +142,9 @@ func withDelayTopics(req *wire.CreatePartitionsRequest, by Asker) Decision {
 }
 
 // decideEarly returns the result for a topic that gets no partitions from growth.KeepOrder, unlike from Kafka's request.
-func decideEarly(img *metadata.Image, asked wire.CreatePartitionsRequestCreatePartitionsTopic) (_ partitionsResult, isDecided bool) {
+func decideEarly(
+	img *metadata.Image, asked wire.CreatePartitionsRequestCreatePartitionsTopic,
+) (_ partitionsResult, isDecided bool) {
 	switch t := img.Topic(asked.Name); {
 	case t == nil:
 	case t.Growth.HoldsAny() && int(asked.Count) > len(t.Partitions):
@@ -170,7 +172,10 @@ func addDelayTopics(img *metadata.Image, req *wire.CreatePartitionsRequest) (tar
 
 		if t := img.Topic(resource.Name); t != nil && int(counts[target]) > len(t.Partitions) {
 			targets[t.Name] = target
-			req.Topics = append(req.Topics, wire.CreatePartitionsRequestCreatePartitionsTopic{Name: t.Name, Count: counts[target]})
+			req.Topics = append(req.Topics, wire.CreatePartitionsRequestCreatePartitionsTopic{
+				Name:  t.Name,
+				Count: counts[target],
+			})
 		}
 	}
 	return targets

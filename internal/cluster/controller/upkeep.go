@@ -27,8 +27,8 @@ var growing = [...]struct{ topic, factor string }{
 
 // Upkeep returns what the controller changes by itself while nothing fails: leaderships return to the preferred replicas
 // (auto.leader.rebalance.enable), internal topics get up to three replicas, and expired tokens and old deleted topics are
-// removed. Erasures end, and partitions leave the disks that are set aside. It has to be called again after each change of the image, and
-// at the time next, unless that is zero.
+// removed. Erasures end, and partitions leave the disks that are set aside. It has to be called again after each change of the
+// image, and at the time next, unless that is zero.
 func Upkeep(img *metadata.Image, env *Env) (recs []metadata.Record, next time.Time) {
 	recs, next = expiredTokens(img, env.Now)
 	forgotten, over := unrestorable(img, env)
@@ -36,7 +36,8 @@ func Upkeep(img *metadata.Image, env *Env) (recs []metadata.Record, next time.Ti
 		return recs, env.Now
 	}
 	recs, kept := finishErasures(img, env)
-	if next = sooner(next, kept); len(recs) > 0 {
+	next = sooner(next, kept)
+	if len(recs) > 0 {
 		return recs, env.Now
 	}
 	recs, overdue := overdueHandovers(img, env)

@@ -60,7 +60,9 @@ type Erasure struct {
 
 // Part returns what is erased in a partition.
 func (e *Erasure) Part(partition int32) erasure.Part {
-	i, found := slices.BinarySearchFunc(e.Parts, partition, func(p erasure.Part, n int32) int { return cmp.Compare(p.Partition, n) })
+	i, found := slices.BinarySearchFunc(e.Parts, partition, func(p erasure.Part, n int32) int {
+		return cmp.Compare(p.Partition, n)
+	})
 	if !found {
 		return erasure.Part{Partition: partition}
 	}

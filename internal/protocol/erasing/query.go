@@ -52,7 +52,8 @@ func (r *Request) Check(partitions int) error {
 	last := int32(-1)
 	for _, p := range r.Parts {
 		if p.Partition <= last || int(p.Partition) >= partitions || p.Size() == 0 {
-			return fmt.Errorf("partition %d is out of order, has no records, or is not among the topic's %d", p.Partition, partitions)
+			return fmt.Errorf("partition %d is out of order, has no records, or is not among the topic's %d",
+				p.Partition, partitions)
 		}
 		last = p.Partition
 	}

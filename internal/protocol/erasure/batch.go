@@ -49,7 +49,8 @@ func (s Set) Filter(codecs *record.Codecs, batches []byte) (left []byte, removed
 			left = append(make([]byte, 0, len(batches)), batches[:len(batches)-len(rest)]...)
 			removed = true
 		}
-		if rest = after; removed {
+		rest = after
+		if removed {
 			left = append(left, kept...)
 		}
 	}

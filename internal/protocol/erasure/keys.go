@@ -68,7 +68,8 @@ func (ks Keys) Find(codecs *record.Codecs, batches []byte, visit func(r record.R
 		if err != nil {
 			return err
 		}
-		if batches = rest; b.IsControl() {
+		batches = rest
+		if b.IsControl() {
 			continue
 		}
 

@@ -26,7 +26,7 @@ type erasureBody struct {
 	// By says what Text is: a key in Format, positions as in 3:1000, or a CEL expression.
 	By, Text, Format string
 	AllVersions      bool `json:"all_versions"`
-	// Fingerprint is that of the preview.
+	// Fingerprint comes from the preview.
 	Fingerprint string
 }
 

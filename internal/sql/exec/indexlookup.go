@@ -66,7 +66,8 @@ func (c *TableCache) keep(t *tableSpellings) {
 func (p *puller) lookUpInIndex(op *plan.Read, values []types.Row) (found []types.Row, err error) {
 	s := op.Source
 
-	// A captured row also depends on earlier records, and a window is part of its record's key. Only a scan meets every bad record.
+	// A captured row also depends on earlier records, and a window is part of its record's key. Only a scan meets every bad
+	// record.
 	isStrict := p.plan.Settings.Bool(settings.FailOnBadRecord) || p.plan.Settings.Bool(settings.FailOnBadTimestamp)
 	if p.FindKeys == nil || s.HasChangeEvents() || s.Window != nil || isStrict {
 		return nil, errNeedsScan

@@ -33,7 +33,8 @@ type cleanState struct {
 	at     int64 // when the last cleaning ran, in ms, or 0 for never
 	err    error // why a cleaner has given up, or nil
 	purges purges
-	// horizon is when the first tombstone expires that the last cleaning has kept, in ms. It is not stored, and 0 if it is unknown.
+	// horizon is when the first tombstone expires that the last cleaning has kept, in ms. It is not stored, and 0 if it is
+	// unknown.
 	horizon int64
 }
 
@@ -170,7 +171,9 @@ func (lc *LogCompactor) noteCleaned(to, ms, horizon int64, truncations uint32) {
 	defer lc.store.st.Unlock()
 
 	if lc.store.truncations == truncations && to <= lc.floorLimit() {
-		lc.cleaned.to, lc.cleaned.at, lc.cleaned.horizon = to, ms, horizon
+		lc.cleaned.to = to
+		lc.cleaned.at = ms
+		lc.cleaned.horizon = horizon
 		lc.prompt.noteCleaned(lc.opts.Load(), to, ms, horizon)
 		lc.store.stale = true
 	}

@@ -143,7 +143,9 @@ func (ss *segmentStore) hasAny(s *segment, set *erasure.Set, end int64) (bool, e
 		pos, at := s.locate(offset)
 		ss.st.Unlock()
 		if pos > w.pos {
-			w.pos, w.off, w.last = pos, at, -1
+			w.pos = pos
+			w.off = at
+			w.last = -1
 		}
 
 		b, err := w.checked()
@@ -158,7 +160,9 @@ func (ss *segmentStore) hasAny(s *segment, set *erasure.Set, end int64) (bool, e
 			if set.Overlaps(d.From, d.To-1) {
 				return false, d
 			}
-			w.pos, w.off, w.last = d.Position+d.Bytes, d.To, -1
+			w.pos = d.Position + d.Bytes
+			w.off = d.To
+			w.last = -1
 			continue
 		}
 
@@ -192,7 +196,8 @@ func (l *Log) eraseLeftovers(set *erasure.Set) error {
 
 	// Other temporary files are summaries, which have no records and may be in use.
 	names := slices.DeleteFunc(have.rubbish, func(name string) bool {
-		return !strings.HasSuffix(name, ".log.tmp") && !strings.HasSuffix(name, ".deleted") && !strings.HasSuffix(name, layout.KeysExtension)
+		return !strings.HasSuffix(name, ".log.tmp") && !strings.HasSuffix(name, ".deleted") &&
+			!strings.HasSuffix(name, layout.KeysExtension)
 	})
 	names = append(names, have.kept...)
 	for _, f := range have.replaced {

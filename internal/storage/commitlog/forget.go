@@ -40,7 +40,8 @@ func (d *Dir) Forget(ctx context.Context, now time.Time) {
 	// The others are reported where they are found, or are no failure. The next call tries again.
 	isNews := func(err error) bool {
 		_, damaged := errors.AsType[*Damage](err)
-		expected := errors.Is(err, errDropped) || errors.Is(err, disk.ErrFull) || errors.Is(err, errFull) || errors.Is(err, fs.ErrClosed)
+		expected := errors.Is(err, errDropped) || errors.Is(err, disk.ErrFull) || errors.Is(err, errFull) ||
+			errors.Is(err, fs.ErrClosed)
 		return err != nil && !damaged && !expected && ctx.Err() == nil && d.Err() == nil
 	}
 

@@ -135,7 +135,9 @@ func (l *Log) RemoveStrayKeyFiles() error {
 	}
 
 	// A listing may miss a segment that is being renamed. Its key file is then built again.
-	return l.dir().remove(slices.DeleteFunc(have.rubbish, func(name string) bool { return !strings.HasSuffix(name, layout.KeysExtension) }))
+	return l.dir().remove(slices.DeleteFunc(have.rubbish, func(name string) bool {
+		return !strings.HasSuffix(name, layout.KeysExtension)
+	}))
 }
 
 // strayKeyFiles returns the names of the key files in a directory that belong to none of its segments.
@@ -147,7 +149,9 @@ func strayKeyFiles(list []fs.DirEntry, segments []segmentFile) (names []string) 
 		}
 
 		id, ok := layout.ParseSegment(stem + ".log")
-		i, _ := slices.BinarySearchFunc(segments, id.Base, func(f segmentFile, base int64) int { return cmp.Compare(f.Base, base) })
+		i, _ := slices.BinarySearchFunc(segments, id.Base, func(f segmentFile, base int64) int {
+			return cmp.Compare(f.Base, base)
+		})
 		if ok && (i == len(segments) || segments[i].SegmentID != id) {
 			names = append(names, e.Name())
 		}

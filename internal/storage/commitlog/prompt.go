@@ -12,8 +12,8 @@ type promptPurge struct {
 	seenAt int64
 }
 
-// PurgeOnTime has the tombstones up to an offset purged within about twice delete.retention.ms, also in a quiet log. It is for
-// those of an erasure, which still have the key. The log forgets it when it is closed.
+// PurgeOnTime has the tombstones up to an offset purged within about twice delete.retention.ms, also in a quiet log. An
+// erasure's tombstones need that, because they still have the key. The log forgets it when it is closed.
 func (lc *LogCompactor) PurgeOnTime(offset int64) {
 	lc.store.st.Lock()
 	defer lc.store.st.Unlock()

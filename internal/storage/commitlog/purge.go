@@ -25,8 +25,8 @@ type purges struct {
 	// end is an offset from which on nothing was purged, here or in the logs that this one was copied from.
 	end  int64
 	pins []pin
-	// assumed is by how much recovery has raised end for batches that lack records. It does not know whether the log is compacted,
-	// so it assumes that until the log is opened.
+	// assumed is by how much recovery has raised end for batches that lack records. It does not know whether the log is
+	// compacted, so it assumes that until the log is opened.
 	assumed int64
 }
 

@@ -228,7 +228,9 @@ func (w *rewrite) commit(with *segment) error {
 
 // publish shows the new segment to readers. change is held.
 func (w *rewrite) publish(with *segment) {
-	l, ss, old := w.log, &w.log.store, segmentList{w.old}
+	l := w.log
+	ss := &w.log.store
+	old := segmentList{w.old}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	ss.st.Lock()

@@ -15,7 +15,9 @@ import (
 // offsetForTime implements Log.OffsetForTime.
 func (lr *logReader) offsetForTime(ts, limit int64) (offset, timestamp int64, epoch int32, err error) {
 	lr.store.st.Lock()
-	segs, start, erased := lr.store.segs, lr.store.start, lr.store.erased.Load()
+	segs := lr.store.segs
+	start := lr.store.start
+	erased := lr.store.erased.Load()
 	limit = min(limit, lr.store.end)
 	lr.store.st.Unlock()
 	for i, s := range segs {

@@ -54,7 +54,8 @@ type block struct {
 	pages, pageWords int
 	// filters has the pages of a block that is not stored, without checksums.
 	filters []byte
-	// position is where a stored block's header begins in the file, and pagesAt where its pages do. seed is the header's checksum.
+	// position is where a stored block's header begins in the file, and pagesAt where its pages do. seed is the header's
+	// checksum.
 	position, pagesAt int64
 	seed              uint32
 }

@@ -13,8 +13,8 @@ import (
 
 var codecs = sync.OnceValue(func() *record.Codecs { return record.NewCodecs(1) })
 
-// Texts passes some bytes to visit, and then the key and the value of each record in the compressed batches that begin anywhere in
-// them.
+// Texts passes some bytes to visit, and then the key and the value of each record in the compressed batches that begin
+// anywhere in them.
 func Texts(data []byte, visit func(text []byte)) {
 	visit(data)
 

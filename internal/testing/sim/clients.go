@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/testing/sim/history"
 )
 
@@ -76,6 +77,13 @@ func (l *load) client(name string, opts ...kgo.Opt) *kgo.Client {
 	defer l.mu.Unlock()
 	l.clients = append(slices.DeleteFunc(l.clients, func(o *kgo.Client) bool { return o.Context().Err() != nil }), cl)
 	return cl
+}
+
+// commands returns a client for the code of Klamm's commands.
+func (l *load) commands(name string, opts ...kgo.Opt) *client.Client {
+	cl := l.client(name, opts...)
+	config, _ := client.NewConfig(nil, nil) // nothing is set, so nothing is invalid
+	return &client.Client{Client: cl, Config: config, Admin: kadm.NewClient(cl), Timeout: 10 * time.Second, Now: time.Now}
 }
 
 // closeClients ends the calls of all clients. A record that may have been written is sent again without end otherwise, if the cluster

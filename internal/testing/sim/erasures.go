@@ -93,11 +93,6 @@ func (e *eraser) start(ctx, patience context.Context, sending *sync.WaitGroup) {
 	sending.Go(func() { e.readReplicas(ctx) })
 }
 
-func (e *eraser) client(name string, opts ...kgo.Opt) *client.Client {
-	cl := e.load.client(name, opts...)
-	return &client.Client{Client: cl, Admin: kadm.NewClient(cl), Timeout: 10 * time.Second, Now: time.Now, Config: &client.Config{}}
-}
-
 func (e *eraser) problem(format string, args ...any) {
 	if len(e.problems) < 10 {
 		e.problems = append(e.problems, fmt.Sprintf(format, args...))
@@ -108,7 +103,7 @@ func (e *eraser) problem(format string, args ...any) {
 func (e *eraser) write(ctx, patience context.Context) {
 	r := rand.New(rand.NewPCG(e.load.seed, 230))
 	codec := []kgo.CompressionCodec{kgo.NoCompression(), kgo.Lz4Compression(), kgo.NoCompression(), kgo.ZstdCompression()}[r.IntN(4)]
-	cl := e.client("peoplewriter", kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(codec),
+	cl := e.load.commands("peoplewriter", kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(codec),
 		kgo.ProducerLinger(5*time.Millisecond), kgo.ProduceRequestTimeout(5*time.Second))
 	defer cl.Close()
 
@@ -154,7 +149,7 @@ func (e *eraser) note(results kgo.ProduceResults) bool {
 
 // eraseRetired erases people until ctx ends. It repeats an erasure that has failed, as an operator would.
 func (e *eraser) eraseRetired(ctx context.Context) {
-	cl := e.client("eraser")
+	cl := e.load.commands("eraser")
 	defer cl.Close()
 
 	for {
@@ -203,7 +198,7 @@ func (e *eraser) erase(ctx context.Context, cl *client.Client, p person) error {
 // readReplicas reads whole replicas from any broker, and expects none of the records that this broker has known to be erased.
 func (e *eraser) readReplicas(ctx context.Context) {
 	r := rand.New(rand.NewPCG(e.load.seed, 231))
-	cl := e.client("peoplereader")
+	cl := e.load.commands("peoplereader")
 	defer cl.Close()
 
 	for client.Sleep(ctx, 300*time.Millisecond) {
@@ -324,7 +319,7 @@ func markersIn(data []byte) (found []string) {
 
 // finish waits until all erasures are done, and reports all problems. The writer has stopped, and the cluster has healed.
 func (e *eraser) finish(r *run) {
-	cl := e.client("lasteraser")
+	cl := e.load.commands("lasteraser")
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
@@ -421,7 +416,8 @@ func (e *eraser) checkRecords(topic string, partition int32, got []*kgo.Record, 
 
 		mayBeGone := isErasedMarker(marker) || topic == erasedState && replaced[marker]
 		if offset < end && !mayBeGone && byOffset[offset] != value {
-			return fmt.Errorf("erased-other: %s has %.30q at offset %d, and %.30q was acknowledged", key, byOffset[offset], offset, value)
+			return fmt.Errorf("erased-other: %s has %.30q at offset %d, and %.30q was acknowledged",
+				key, byOffset[offset], offset, value)
 		}
 		replaced[marker] = true
 	}

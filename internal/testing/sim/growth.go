@@ -135,7 +135,7 @@ func (g *grower) produce(ctx, late context.Context, producer int) {
 
 // grow asks again after each failure, also while the last growth holds partitions.
 func (g *grower) grow(ctx context.Context) {
-	cl := g.admin()
+	cl := g.r.load.commands("grower")
 	defer cl.Client.Close()
 
 	dice := g.rand(10)
@@ -155,12 +155,6 @@ func (g *grower) grow(ctx context.Context) {
 			}
 		}
 	}
-}
-
-func (g *grower) admin() *client.Client {
-	cl := g.r.load.client("grower")
-	config, _ := client.NewConfig(nil, nil) // nothing is set, so nothing is invalid
-	return &client.Client{Client: cl, Config: config, Admin: kadm.NewClient(cl), Timeout: 10 * time.Second, Now: time.Now}
 }
 
 // consume is a member that falls behind in one partition after another, and commits what it has got.
@@ -228,7 +222,7 @@ func (g *grower) finish(ctx context.Context) []string {
 	}
 
 	if unseen := g.countUnseen(); unseen > 0 {
-		cl := g.admin()
+		cl := g.r.load.commands("grower")
 		defer cl.Client.Close()
 
 		held, err := topics.Growths(ctx, cl, grownTopic)

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -73,18 +72,13 @@ func (k *lookups) start(ctx, patience context.Context, sending *sync.WaitGroup) 
 	sending.Go(func() { k.write(ctx, patience) })
 	sending.Go(func() { k.transact(ctx, patience) })
 	sending.Go(func() {
-		cl := k.client("looker")
+		cl := k.load.commands("looker")
 		defer cl.Close()
 
 		for client.Sleep(ctx, 500*time.Millisecond) {
 			_ = k.compare(ctx, cl) // faults may make it fail, but not lie
 		}
 	})
-}
-
-func (k *lookups) client(name string) *client.Client {
-	cl := k.load.client(name)
-	return &client.Client{Client: cl, Admin: kadm.NewClient(cl), Timeout: 10 * time.Second, Now: time.Now, Config: &client.Config{}}
 }
 
 // next returns some records to write. Most keys are rare, so that their last records are in old segments.
@@ -98,7 +92,12 @@ func (k *lookups) next(r *rand.Rand, mayCommit bool) (batch []*kgo.Record) {
 		number := binary.AppendVarint(nil, int64(len(k.versions)))
 		k.versions = append(k.versions, v)
 
-		record := &kgo.Record{Topic: lookedTopic, Partition: v.partition, Key: []byte(v.key), Headers: []kgo.RecordHeader{{Value: number}}}
+		record := &kgo.Record{
+			Topic:     lookedTopic,
+			Partition: v.partition,
+			Key:       []byte(v.key),
+			Headers:   []kgo.RecordHeader{{Value: number}},
+		}
 		if !v.isDeletion {
 			record.Value = number
 		}
@@ -280,7 +279,8 @@ func (k *lookups) check(texts []string, found map[keyPlace]*kgo.Record, isCurren
 		case r == nil && !k.mayBePurged(at):
 			k.problem("lookup-missing: %+v is not found, and a scan has found %s", at, describeRecord(scanned))
 		case r != nil && (r.Offset < scanned.Offset || r.Offset == scanned.Offset && versionOf(r) != versionOf(scanned)):
-			k.problem("lookup-outdated: %+v has %s, and an earlier scan has found %s", at, describeRecord(r), describeRecord(scanned))
+			k.problem("lookup-outdated: %+v has %s, and an earlier scan has found %s",
+				at, describeRecord(r), describeRecord(scanned))
 		}
 	}
 }
@@ -300,7 +300,7 @@ func (k *lookups) problem(format string, args ...any) {
 
 // finish compares once more, after the writers have stopped and the cluster has healed. It reports all problems.
 func (k *lookups) finish(ctx context.Context, r *run) {
-	cl := k.client("lastlooker")
+	cl := k.load.commands("lastlooker")
 	defer cl.Close()
 
 	// The markers of the last transaction may still be on their way, and a tombstone may be purged between the two.

@@ -68,7 +68,8 @@ func (o *orderOracle) check(group, line string) {
 
 	last := o.last[group][from]
 	if number > last+1 { // a rebalance may repeat records
-		o.faults = append(o.faults, fmt.Errorf("group %s got %d after %d for %+v, in partition %d", group, number, last, from, partition))
+		o.faults = append(o.faults, fmt.Errorf("group %s got %d after %d for %+v, in partition %d",
+			group, number, last, from, partition))
 	}
 	o.last[group][from] = max(last, number)
 
@@ -229,7 +230,10 @@ func (g *growth) startFranz(ctx context.Context, bootstrap string, running *sync
 	running.Go(func() {
 		defer consumer.Close()
 		for ctx.Err() == nil {
-			consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { g.oracle.check(name, fmt.Sprintf("%d %s", r.Partition, r.Value)) })
+			consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+				g.oracle.check(name, fmt.Sprintf("%d %s",
+					r.Partition, r.Value))
+			})
 		}
 	})
 	return nil

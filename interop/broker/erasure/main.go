@@ -213,7 +213,8 @@ func (t *trial) eraseWithoutANode(ctx context.Context) error {
 
 	isDown := func(c erasures.Copy) bool { return c.Kind == erasures.OnNode && c.Name == fmt.Sprint(down) }
 	isPoint := func(c erasures.Copy) bool { return c.Kind == erasures.InPoints && c.Until != nil }
-	if len(listed) != 1 || listed[0].Done || !slices.ContainsFunc(listed[0].Copies, isDown) || !slices.ContainsFunc(listed[0].Copies, isPoint) {
+	if len(listed) != 1 || listed[0].Done ||
+		!slices.ContainsFunc(listed[0].Copies, isDown) || !slices.ContainsFunc(listed[0].Copies, isPoint) {
 		return fmt.Errorf("the list does not name the node and the points: %s", out)
 	}
 	return nil

@@ -60,7 +60,11 @@ func write(ctx context.Context, c launcher.Cluster, round int, withPerson bool) 
 				key := fmt.Sprintf("other-%d-%d-%d", round, i, n)
 				batch = append(batch, &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte(strings.Repeat(key, 20))})
 				if withPerson && n == othersInBatch/2 {
-					batch = append(batch, &kgo.Record{Topic: topic, Key: []byte(person), Value: []byte(`{"email":"` + email + `"}`)})
+					batch = append(batch, &kgo.Record{
+						Topic: topic,
+						Key:   []byte(person),
+						Value: []byte(`{"email":"` + email + `"}`),
+					})
 				}
 			}
 		}

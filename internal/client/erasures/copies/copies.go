@@ -1,4 +1,5 @@
-// Package copies finds what may still have erased records outside the disks and the tier: deleted topics, restore points and jobs.
+// Package copies finds what may still have erased records outside the disks and the tier: deleted topics, restore points and
+// jobs.
 package copies
 
 import (
@@ -15,8 +16,11 @@ import (
 	"github.com/klamm/klamm/internal/protocol/erasing"
 )
 
-// Describe is erasures.Progress with all the other copies too. notes say what could not be looked up. sqlServer is as for impact.FindJobs.
-func Describe(ctx context.Context, cl *client.Client, f erasing.Filter, sqlServer string) (all []erasures.Erasure, notes []string, err error) {
+// Describe is erasures.Progress with all the other copies too. notes say what could not be looked up. sqlServer is as for
+// impact.FindJobs.
+func Describe(
+	ctx context.Context, cl *client.Client, f erasing.Filter, sqlServer string,
+) (all []erasures.Erasure, notes []string, err error) {
 	if all, err = erasures.Progress(ctx, cl, f); err != nil || len(all) == 0 {
 		return all, nil, err
 	}
@@ -96,7 +100,12 @@ func (s storedPoints) copiesOf(e *erasures.Erasure) (copies []erasures.Copy) {
 	}
 
 	if regular > 0 {
-		copies = append(copies, erasures.Copy{Kind: erasures.InPoints, Name: humanize.Count(regular, "point"), Until: &until, Detail: harmless})
+		copies = append(copies, erasures.Copy{
+			Kind:   erasures.InPoints,
+			Name:   humanize.Count(regular, "point"),
+			Until:  &until,
+			Detail: harmless,
+		})
 	}
 	return copies
 }

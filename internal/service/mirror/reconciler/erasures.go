@@ -93,7 +93,8 @@ func (f *erasureFollower) originals(ctx context.Context) (*client.Client, error)
 func (f *erasureFollower) isSupported(ctx context.Context, from *client.Client) bool {
 	if !f.supported && time.Since(f.askedAt) >= supportInterval {
 		supported, err := erasures.Supported(ctx, from)
-		if f.supported = supported; err == nil {
+		f.supported = supported
+		if err == nil {
 			f.askedAt = time.Now()
 		}
 	}
@@ -115,7 +116,8 @@ func (f *erasureFollower) round(ctx context.Context, from *client.Client) error 
 		progress.Missed = answer.Forgotten
 	}
 
-	through, applied, failed := answer.Latest, answer.Latest, error(nil)
+	var failed error
+	through, applied := answer.Latest, answer.Latest
 	if len(answer.Erasures) > 0 {
 		v, err := f.r.describe(ctx)
 		if err != nil {
@@ -208,7 +210,9 @@ func withinHistory(ctx context.Context, originals *layout.Layout, topic string, 
 		ends[epoch] = max(end.Value, 0)
 	}
 
-	records := slices.DeleteFunc(slices.Clone(p.Records.Records()), func(r erasure.Record) bool { return r.Offset >= ends[r.Epoch] })
+	records := slices.DeleteFunc(slices.Clone(p.Records.Records()), func(r erasure.Record) bool {
+		return r.Offset >= ends[r.Epoch]
+	})
 	keys := slices.Clone(p.Keys.All())
 	for i, k := range keys {
 		keys[i].Before.Offset = min(k.Before.Offset, ends[k.Before.Epoch])
@@ -288,7 +292,13 @@ func (r *Reconciler) erasureNotes(topics map[string]*mirrors.Topic) (notes []mir
 		err := client.Deref(f.failure.Load())
 		if r.failing.persists(fmt.Sprint("erasures ", f.reversed), err != nil && !errors.Is(err, context.Canceled)) {
 			what := "records that were erased in the originals stay in the copies: " + failure.Text(err)
-			notes = append(notes, mirrors.Note{Kind: "mirror", Name: r.Handle.Name, What: what, Try: failure.From(err).Try, Problem: true})
+			notes = append(notes, mirrors.Note{
+				Kind:    "mirror",
+				Name:    r.Handle.Name,
+				What:    what,
+				Try:     failure.From(err).Try,
+				Problem: true,
+			})
 		}
 
 		if names := f.mayHaveMissed(topics); len(names) > 0 {
