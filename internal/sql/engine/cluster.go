@@ -15,6 +15,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/acls"
+	"github.com/klamm/klamm/internal/client/erasures"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/keys"
 	"github.com/klamm/klamm/internal/client/records"
@@ -71,6 +72,8 @@ type Cluster interface {
 	Read(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error
 	// ReadWithMarkers is Read that also passes the records that end transactions, so that each can tell how far it has come.
 	ReadWithMarkers(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error
+	// HasErased is an exec.ErasureCheck.
+	HasErased(ctx context.Context, topic string, w *erasures.Watch) (bool, error)
 	// FindKeys is an exec.KeyFinder.
 	FindKeys(ctx context.Context, spans []records.Span, asked []keys.Key) ([]keys.Result, error)
 	// IsCompacted reports whether compaction has removed records of a span.
@@ -300,6 +303,17 @@ func (r remote) read(ctx context.Context, spans []records.Span, o records.ReadOp
 func (r remote) FindKeys(ctx context.Context, spans []records.Span, asked []keys.Key) ([]keys.Result, error) {
 	results, err := keys.Last(ctx, r.client, spans[0].Topic, asked, keys.Options{Spans: spans})
 	return results, readError(ctx, spans, nil, err)
+}
+
+// HasErased implements Cluster. In a compacted topic, a key that loses its current record always gets a tombstone.
+func (r remote) HasErased(ctx context.Context, topic string, w *erasures.Watch) (bool, error) {
+	changed, err := w.Changed(ctx, r.client)
+	if !changed {
+		return false, err
+	}
+
+	policy, _ := r.TopicConfig(ctx, topic, "cleanup.policy")
+	return !strings.Contains(policy, "compact"), nil
 }
 
 // IsCompacted implements Cluster. It reads aborted records too, so any gap that remains is the cleaner's.

@@ -137,6 +137,7 @@ func (q *Query) Run(ctx context.Context, each func(exec.Change) error, idle func
 		Registry:  q.cluster.Registry(),
 		Tables:    q.engine.tables,
 		FindKeys:  q.cluster.FindKeys,
+		HasErased: q.cluster.HasErased,
 		OnFault:   q.onFault,
 		Meter:     meter.New(ctx, "a row of the query"),
 	}

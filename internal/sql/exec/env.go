@@ -28,6 +28,8 @@ type Env struct {
 	Tables *TableCache
 	// FindKeys answers the lookups in tables that Tables has no room for. It may be nil.
 	FindKeys KeyFinder
+	// HasErased keeps erased rows out of Tables. It may be nil.
+	HasErased ErasureCheck
 	// Views has the indexes of the materialized views that a pull query reads, by their topics. It may lack some.
 	Views map[string]ViewIndex
 	// OnFault is told about each record that the query skips, drops or changes, and each expression that fails and gives NULL.

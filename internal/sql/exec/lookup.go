@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/client/erasures"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/kafka/frontier"
 	"github.com/klamm/klamm/internal/process/budget"
@@ -71,6 +72,9 @@ type cachedTable struct {
 	// hasUnreadable says that a record could not be read. unknownKey is the first whose key could not be read either, or nil.
 	hasUnreadable bool
 	unknownKey    *Fault
+	// erasures is nil before the first check for them, which was at erasuresSeenAt.
+	erasures       *erasures.Watch
+	erasuresSeenAt time.Time
 }
 
 type cachedRow struct {
@@ -171,6 +175,9 @@ func (p *puller) lookUp(s *plan.Source, keys []types.Row) (found []types.Row, er
 		return nil, context.Cause(p.ctx)
 	}
 
+	if err := p.dropErased(t, s.Topic); err != nil {
+		return nil, err
+	}
 	if t.locator == nil || int(t.locator.partitions) != len(spans) {
 		p.Tables.reset(t)
 		t.locator = newLocator(s, len(spans))
