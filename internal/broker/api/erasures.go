@@ -72,7 +72,7 @@ func (api *erasureAPI) check(c *rpc.Call, id points.UUID, size int) error {
 	image := api.controller.feed.Image()
 	topic := image.TopicByID(wire.UUID(id))
 	if topic != nil && !api.writesAsMirror(c, image, topic.Name) && !api.allowed(c, auth.Delete, auth.Topic, topic.Name) {
-		return code.TopicAuthorizationFailed
+		return code.Errorf(code.TopicAuthorizationFailed, "Erasing records needs delete on the topic.")
 	}
 	return controller.CheckErasure(image, topic, size)
 }

@@ -183,11 +183,11 @@ func (s *scanner) readBatch(ctx context.Context, to *scan, committed bool) bool 
 		return false
 	}
 
-	if !batch.IsControl() && batch.Count() > 0 && !isAborted(batch, result.Aborted) {
+	if n := s.partition.CountFrom(batch, to.next); n > 0 && !batch.IsControl() && !isAborted(batch, result.Aborted) {
 		if to.records == 0 {
 			to.timestamp, to.sameFrom = s.firstTimestamp(batch, to.next)
 		}
-		to.records += min(int64(batch.Count()), batch.NextOffset()-to.next)
+		to.records += n
 	}
 
 	to.next = batch.NextOffset()

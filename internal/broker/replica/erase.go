@@ -124,15 +124,27 @@ func (p *Partition) erase(ctx context.Context, keys erasure.Keys) error {
 		defer p.hidden.setOlder(erasure.Set{})
 	}
 
-	_, err := at.log.Erase(ctx)
+	err := eraseIn(ctx, at.log, keys)
 	if err == nil && to != nil {
-		_, err = to.log.Erase(ctx)
+		err = eraseIn(ctx, to.log, keys)
 	}
 
 	// A move that has begun meanwhile may have copied some of the older records before they were hidden.
 	if p.log.destination.Load() != to || p.log.at.Load() != at {
 		return fmt.Errorf("it is moving to another log directory; %w", ErrEraseLater)
 	}
+	return err
+}
+
+// eraseIn removes the hidden records from a log. Erased keys may also have records before its start, where no search looks.
+func eraseIn(ctx context.Context, l *commitlog.Log, keys erasure.Keys) error {
+	if keys.Len() > 0 {
+		if err := l.EraseBeforeStart(ctx); err != nil {
+			return err
+		}
+	}
+
+	_, err := l.Erase(ctx)
 	return err
 }
 

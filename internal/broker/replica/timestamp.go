@@ -54,3 +54,24 @@ func (p *Partition) TimestampAt(offset int64) (ms int64, err error) {
 	}
 	return first, nil
 }
+
+// CountFrom returns how many records a batch of the partition has from an offset on. It decodes the batch only if the offset is
+// inside it, and an erasure or compaction has left gaps. If that fails, the count may be too high.
+func (p *Partition) CountFrom(batch record.Batch, offset int64) int64 {
+	most := min(int64(batch.Count()), batch.NextOffset()-offset)
+	if offset <= batch.BaseOffset() || int64(batch.Count()) == batch.NextOffset()-batch.BaseOffset() {
+		return most
+	}
+
+	var n int64
+	err := batch.Each(p.validator.codecs, record.OutputLimit(p.Log().Options().MaxMessageBytes), func(r record.Record) error {
+		if r.Offset >= offset {
+			n++
+		}
+		return nil
+	})
+	if err != nil {
+		return most
+	}
+	return n
+}

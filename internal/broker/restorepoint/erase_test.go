@@ -216,6 +216,54 @@ func TestNoOlderVersionOfAnErasedKeyComesBack(t *testing.T) {
 	w.expireOlderPoints()
 }
 
+func TestAKeyThatATopicHasLostLeavesItsFilesAndItsRestores(t *testing.T) {
+	w := start(t, 3)
+	w.create("trimmed", 2)
+	w.create("emptied", 1)
+	w.create("state", 1, append([]string{"delete.retention.ms=0"}, compacted...)...)
+	for _, topic := range []string{"trimmed", "emptied", "state"} {
+		w.write(topic, 0, secret, "a", "b", "c")
+		w.InSync(t, topic)
+	}
+	w.write("trimmed", 1, secret)
+	old := w.point()
+
+	w.trim("trimmed", 0, 1)
+	w.trim("emptied", 0, 4)
+	w.must(w.Client(t).ProduceSync(w.ctx, &kgo.Record{Topic: "state", Key: []byte("s")}).FirstErr())
+	w.until("compaction has removed the key", func() bool {
+		w.write("state", 0, "filler")
+		return !slices.ContainsFunc(w.read("state", 0), func(r string) bool { return r == "4=" || r == "0="+secret })
+	})
+
+	for _, topic := range []string{"trimmed", "emptied", "state"} {
+		w.erase(topic, byKey)
+	}
+	w.awaitErased()
+	w.expectNoFileWithSecret()
+
+	others := []string{"1=a", "2=b", "3=c"}
+	w.expect("trimmed", 0, others)
+	next := w.restored(old.ID, 1, "log.cleaner.enable=false")
+	next.expect("trimmed", 0, others)
+	next.expect("trimmed", 1, nil)
+	next.expect("emptied", 0, others)
+	next.expect("state", 0, append(others, "4="))
+}
+
+func TestAnErasureOfAKeyThatATierHasLostEnds(t *testing.T) {
+	w := start(t, 1)
+	w.create("tiered", 1, tiered...)
+	w.writeMixed("tiered", 0)
+	w.upload("tiered", 0)
+	_, end := w.bounds("tiered", 0)
+	w.trim("tiered", 0, end)
+
+	w.erase("tiered", byKey)
+	w.awaitErased()
+	w.expectNoFileWithSecret()
+}
+
 func TestAnErasureAppliesToTheEarlierPointsOfARestoredTopic(t *testing.T) {
 	w := start(t, 1)
 	w.create("orders", 1)

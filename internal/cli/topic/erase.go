@@ -38,13 +38,6 @@ type eraseCommand struct {
 	pattern   match.Pattern
 }
 
-// erased is the result for one topic.
-type erased struct {
-	*erasures.Plan
-	// Request is empty if nothing was erased.
-	Request string `json:"request"`
-}
-
 // erase returns klamm topic erase.
 func erase(a *app.App) *cobra.Command {
 	c := &cobra.Command{
@@ -102,24 +95,23 @@ func (e *eraseCommand) run(c *cobra.Command, names []string) error {
 		recordcmd.SayFailures(e.a, matcher)
 	}
 
-	request := erasures.NewRequest()
 	if err := e.confirm(results); err != nil {
 		return err
 	}
 	if !*e.harm.DryRun {
-		err = e.apply(ctx, cl, results, request)
+		err = e.apply(ctx, cl, results)
 	}
 	if !e.form.Human() {
-		err = cmp.Or(err, app.PrintList(e.a, e.form, app.List[erased]{
+		err = cmp.Or(err, app.PrintList(e.a, e.form, app.List[*erasures.Plan]{
 			Items:   results,
-			Columns: []app.Column[erased]{{Name: "topic"}, {Name: "records"}, {Name: "deletes"}, {Name: "request"}},
+			Columns: []app.Column[*erasures.Plan]{{Name: "topic"}, {Name: "records"}, {Name: "deletes"}, {Name: "request"}},
 		}))
 	}
 	return cmp.Or(err, unsearched(results))
 }
 
 // unsearched returns the failure for the records that an expression could not look into, or nil.
-func unsearched(results []erased) error {
+func unsearched(results []*erasures.Plan) error {
 	for _, r := range results {
 		if r.Unsearched != "" {
 			return &failure.Error{
@@ -163,9 +155,9 @@ func (e *eraseCommand) parse(c *cobra.Command, names []string) (matcher *match.M
 }
 
 // find searches all topics before anything is erased in one of them.
-func (e *eraseCommand) find(ctx context.Context, cl *client.Client, names []string) (results []erased, err error) {
+func (e *eraseCommand) find(ctx context.Context, cl *client.Client, names []string) (results []*erasures.Plan, err error) {
 	for _, name := range names {
-		if slices.ContainsFunc(results, func(r erased) bool { return r.Topic == name }) {
+		if slices.ContainsFunc(results, func(r *erasures.Plan) bool { return r.Topic == name }) {
 			continue
 		}
 
@@ -180,8 +172,8 @@ func (e *eraseCommand) find(ctx context.Context, cl *client.Client, names []stri
 
 		// The topics of a queue have to stay in their order, also if the user has named one of them before.
 		for _, plan := range plans {
-			results = slices.DeleteFunc(results, func(r erased) bool { return r.Topic == plan.Topic && r.Queue == "" })
-			results = append(results, erased{Plan: plan})
+			results = slices.DeleteFunc(results, func(r *erasures.Plan) bool { return r.Topic == plan.Topic && r.Queue == "" })
+			results = append(results, plan)
 		}
 	}
 	return results, nil
@@ -199,23 +191,13 @@ func (e *eraseCommand) search(ctx context.Context, cl *client.Client, topic kadm
 }
 
 // confirm shows what goes, and asks.
-func (e *eraseCommand) confirm(results []erased) error {
+func (e *eraseCommand) confirm(results []*erasures.Plan) error {
 	var names []string
 	for _, r := range results {
-		if r.Records == 0 {
-			e.a.Say("topic %s has no such record", r.Topic)
-			continue
-		}
-		if err := e.preview(r.Plan); err != nil {
+		if err := e.show(r); err != nil {
 			return err
 		}
-
-		deletes := ""
-		if r.Deletes > 0 {
-			deletes = ", and append " + humanize.Count(r.Deletes, "delete")
-		}
-		e.a.Say("%s erase %s from topic %s%s", e.harm.Will(), humanize.Count(r.Records, "record"), r.Topic, deletes)
-		if name := cmp.Or(r.Queue, r.Topic); !slices.Contains(names, name) {
+		if name := cmp.Or(r.Queue, r.Topic); !r.IsEmpty() && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
@@ -225,6 +207,31 @@ func (e *eraseCommand) confirm(results []erased) error {
 	}
 	if f := e.harm.AskAll(e.a, names, "erase these records"); f != nil {
 		return f
+	}
+	return nil
+}
+
+// show says what a plan does.
+func (e *eraseCommand) show(p *erasures.Plan) error {
+	switch {
+	case p.IsEmpty():
+		e.a.Say("topic %s has no such record", p.Topic)
+	case p.Records == 0:
+		e.a.Say("topic %s has no such record now; %s erase any earlier ones from its files and backups", p.Topic, e.harm.Will())
+	default:
+		if err := e.preview(p); err != nil {
+			return err
+		}
+
+		deletes := ""
+		if p.Deletes > 0 {
+			deletes = ", and append " + humanize.Count(p.Deletes, "delete")
+		}
+		e.a.Say("%s erase %s from topic %s%s", e.harm.Will(), humanize.Count(p.Records, "record"), p.Topic, deletes)
+	}
+
+	for _, note := range p.Notes {
+		e.a.Say("%s", note)
 	}
 	return nil
 }
@@ -267,47 +274,15 @@ func excerpt(data []byte) string {
 	return text
 }
 
-// apply erases the records of all plans, and notes the request in each result that has got it.
-func (e *eraseCommand) apply(ctx context.Context, cl *client.Client, results []erased, request string) error {
-	// Nobody was asked about a queue in which nothing was found, so it is not searched again.
-	isConfirmed := map[string]bool{}
-	for _, r := range results {
-		isConfirmed[r.Queue] = isConfirmed[r.Queue] || r.Records > 0
-	}
-
-	var last erasing.ID
-	for i, r := range results {
-		if isConfirmed[r.Queue] {
-			if err := r.Refresh(ctx, cl); err != nil {
-				return err
-			}
-		}
-		if r.Records == 0 {
-			continue
-		}
-
-		id, err := r.Apply(ctx, cl, request)
-		if err != nil {
-			return err
-		}
-		last, results[i].Request = id, request
-
-		// Until the brokers hide them, jobs can move on to the queue's next topic.
-		if r.Queue != "" {
-			if err := erasures.AwaitBrokers(ctx, cl, request, id); err != nil {
-				return err
-			}
-		}
-	}
-	if last == 0 {
-		return nil
-	}
-
-	if err := erasures.AwaitHidden(ctx, cl, request, last); err != nil {
+// apply erases the records of all plans, and says so.
+func (e *eraseCommand) apply(ctx context.Context, cl *client.Client, results []*erasures.Plan) error {
+	request, err := erasures.ApplyAll(ctx, cl, results)
+	if err != nil || request == "" {
 		return err
 	}
+
 	for _, r := range results {
-		if r.Request != "" {
+		if r.Request != "" && r.Records > 0 {
 			e.a.Say("erased %s from topic %s", humanize.Count(r.Records, "record"), r.Topic)
 		}
 	}
@@ -316,7 +291,12 @@ func (e *eraseCommand) apply(ctx context.Context, cl *client.Client, results []e
 		if err := awaitErasures(ctx, e.a, cl, erasing.Filter{Request: request}); err != nil {
 			return err
 		}
-		e.a.Say("no disk of the cluster has them any more")
+
+		except := ""
+		if slices.ContainsFunc(results, func(r *erasures.Plan) bool { return len(r.Notes) > 0 }) {
+			except = ", except as noted above"
+		}
+		e.a.Say("no disk of the cluster has them any more%s", except)
 	}
 	e.a.Say("klamm topic erasures --request %s shows what still has a copy", request)
 	return nil

@@ -2,6 +2,7 @@ package topic
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -116,6 +117,9 @@ func awaitLine(ctx context.Context, a *app.App, cl *client.Client, topic string)
 		}
 
 		if !delays.Wait(ctx) {
+			if errors.Is(ctx.Err(), context.Canceled) {
+				return ctx.Err()
+			}
 			return stillHeld(topic, last, limit)
 		}
 	}

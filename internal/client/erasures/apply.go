@@ -18,6 +18,46 @@ import (
 // NewRequest returns a name for the erasures of one command.
 func NewRequest() string { return strings.ToLower(rand.Text()[:10]) }
 
+// ApplyAll applies the plans of FindAll under a new request, and returns that once their records are hidden. It is empty if no
+// plan had anything to erase.
+func ApplyAll(ctx context.Context, cl *client.Client, plans []*Plan) (request string, err error) {
+	// Nobody was asked about a queue in which nothing was found, so it is not searched again.
+	isConfirmed := map[string]bool{}
+	for _, p := range plans {
+		isConfirmed[p.Queue] = isConfirmed[p.Queue] || !p.IsEmpty()
+	}
+
+	request = NewRequest()
+	var last erasing.ID
+	for _, p := range plans {
+		if isConfirmed[p.Queue] {
+			if err := p.Refresh(ctx, cl); err != nil {
+				return "", err
+			}
+		}
+		if p.IsEmpty() {
+			continue
+		}
+
+		if last, err = p.Apply(ctx, cl, request); err != nil {
+			return "", err
+		}
+		p.Request = request
+
+		// Until the brokers hide them, jobs can move on to the queue's next topic.
+		if p.Queue != "" {
+			if err := AwaitBrokers(ctx, cl, request, last); err != nil {
+				return "", err
+			}
+		}
+	}
+
+	if last == 0 {
+		return "", nil
+	}
+	return request, AwaitHidden(ctx, cl, request, last)
+}
+
 // Apply appends the deletes, and has the controller accept the erasure. It returns the id for AwaitHidden.
 //
 // The deletes come first. If the erasure then fails, the keys are deleted and a repeated command finds their records again.
@@ -43,7 +83,7 @@ func (p *Plan) Apply(ctx context.Context, cl *client.Client, request string) (er
 
 // checkAccepted returns the refusal that the erasure would get, so that nobody without the right to it deletes keys.
 func (p *Plan) checkAccepted(ctx context.Context, cl *client.Client) error {
-	check := &erasing.Check{TopicID: points.UUID(p.target.ID), Size: p.Records + len(p.whole)}
+	check := &erasing.Check{TopicID: points.UUID(p.target.ID), Size: p.size()}
 	_, err := askAny(ctx, cl, erasing.Query{Check: check})
 	return err
 }
@@ -61,7 +101,7 @@ func (p *Plan) parts(firstDeletes map[int32]int64) (parts []erasure.Part) {
 		keys[k.partition] = append(keys[k.partition], erasure.Key{Digest: erasure.DigestOf([]byte(k.key)), Before: before})
 	}
 
-	for _, partition := range slices.Sorted(maps.Keys(p.found)) {
+	for _, partition := range slices.Sorted(maps.Keys(p.target.Partitions)) {
 		var all []erasure.Record
 		for offset, r := range p.found[partition] {
 			all = append(all, erasure.Record{Offset: offset, Epoch: r.epoch})
@@ -69,9 +109,9 @@ func (p *Plan) parts(firstDeletes map[int32]int64) (parts []erasure.Part) {
 		parts = append(parts, erasure.Part{
 			Partition: partition,
 			Records:   erasure.NewSet(all...),
-			Keys:      erasure.NewKeys(keys[partition]...),
+			Keys:      erasure.NewKeys(append(keys[partition], p.former[partition]...)...),
 			IsTable:   p.target.hasVersions,
 		})
 	}
-	return parts
+	return erasure.Merge(parts) // which drops the empty ones
 }

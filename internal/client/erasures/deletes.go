@@ -2,12 +2,15 @@ package erasures
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/erasure"
@@ -113,6 +116,9 @@ func (p *Plan) appendDeletes(ctx context.Context, cl *client.Client) (first map[
 
 	first = map[int32]int64{}
 	for _, result := range producer.ProduceSync(ctx, deletes...) {
+		if errors.Is(result.Err, kerr.ClusterAuthorizationFailed) || errors.Is(result.Err, kerr.TopicAuthorizationFailed) {
+			return nil, &failure.Error{Code: failure.CodeAuth, What: "that needs write on the topic"}
+		}
 		if result.Err != nil {
 			return nil, result.Err
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/erasing"
+	"github.com/klamm/klamm/internal/protocol/erasure"
 )
 
 // previewed is how many records a plan shows.
@@ -51,8 +52,14 @@ type Plan struct {
 	// Records is how many records go, and Deletes how many deletes are appended for their keys.
 	Records int `json:"records"`
 	Deletes int `json:"deletes"`
+	// Former counts the entries for selected keys in partitions that no longer have a record of them, but may have had one.
+	Former int `json:"-"`
+	// Notes name the copies that the erasure does not reach, and that only the user can remove.
+	Notes []string `json:"notes,omitempty"`
 	// Unsearched says which records a filter got as bytes although they seem to have a schema, or is empty.
 	Unsearched string `json:"unsearched,omitempty"`
+	// Request is set once ApplyAll has applied the plan.
+	Request string `json:"request"`
 	// Preview has the first few records, ordered by partition and offset.
 	Preview []*kgo.Record `json:"-"`
 
@@ -60,7 +67,14 @@ type Plan struct {
 	selection Selection
 	found     map[int32]map[int64]foundRecord
 	whole     map[keyIn]*wholeKey
+	former    map[int32][]erasure.Key
 }
+
+// IsEmpty reports whether there is nothing to apply.
+func (p *Plan) IsEmpty() bool { return p.Records+p.Former == 0 }
+
+// size is the number of records and keys, for the limits.
+func (p *Plan) size() int { return p.Records + len(p.whole) + p.Former }
 
 // keyIn is a key in one partition.
 type keyIn struct {
@@ -83,8 +97,19 @@ func Find(ctx context.Context, cl *client.Client, topic kadm.TopicDetail, s Sele
 		return nil, err
 	}
 
-	p := &Plan{Topic: topic.Topic, target: t, selection: s, found: map[int32]map[int64]foundRecord{}, whole: map[keyIn]*wholeKey{}}
+	p := &Plan{
+		Topic:     topic.Topic,
+		target:    t,
+		selection: s,
+		found:     map[int32]map[int64]foundRecord{},
+		whole:     map[keyIn]*wholeKey{},
+		former:    map[int32][]erasure.Key{},
+	}
 	f := &finder{Plan: p, cl: cl, events: events}
+	if f.logs, err = records.Resolve(ctx, cl, []string{p.Topic}, nil, records.Whole(), false); err != nil {
+		return nil, err
+	}
+
 	switch {
 	case len(s.Keys) > 0:
 		err = f.findKeys(ctx)
@@ -106,6 +131,7 @@ func Find(ctx context.Context, cl *client.Client, topic kadm.TopicDetail, s Sele
 	for i, r := range p.Preview {
 		p.Preview[i] = d.decode(ctx, r)
 	}
+	f.addNotes(ctx)
 
 	if err := p.checkSize(); err != nil {
 		return nil, err
@@ -118,6 +144,8 @@ type finder struct {
 	*Plan
 	cl     *client.Client
 	events *eventCodec
+	// logs are the partitions from before the search.
+	logs []records.Span
 }
 
 // add notes a record, which may have been noted before.
@@ -159,7 +187,7 @@ func (f *finder) show(r *kgo.Record) {
 }
 
 func (p *Plan) checkSize() error {
-	if p.Records+len(p.whole) <= erasing.MaxListedRecords {
+	if p.size() <= erasing.MaxListedRecords {
 		return nil
 	}
 
@@ -176,11 +204,15 @@ func (f *finder) findKeys(ctx context.Context) error {
 	}
 
 	o := keys.Options{NoSecrets: true, Progress: f.selection.Progress}
-	add := f.addWhole
 	if f.selection.lettersOf != "" { // the key's digest would also cover the letters of other queues
-		add = f.add
+		return keys.Each(ctx, f.cl, f.Topic, parsed, o, func(_ int, r *kgo.Record) error { return f.add(ctx, r) })
 	}
-	return keys.Each(ctx, f.cl, f.Topic, parsed, o, func(_ int, r *kgo.Record) error { return add(ctx, r) })
+
+	if err := keys.Each(ctx, f.cl, f.Topic, parsed, o, func(_ int, r *kgo.Record) error { return f.addWhole(ctx, r) }); err != nil {
+		return err
+	}
+	f.addFormer(parsed)
+	return nil
 }
 
 func (f *finder) findPositions(ctx context.Context) error {
@@ -233,21 +265,16 @@ func (f *finder) findMatches(ctx context.Context) error {
 		return failure.Invalid("no records of topic %s are selected; give a key, an offset or an expression", f.Topic)
 	}
 
-	spans, err := records.Resolve(ctx, f.cl, []string{f.Topic}, nil, records.Whole(), false)
-	if err != nil {
-		return err
-	}
-
 	d := newDecoder(f.selection.Encoding.Registry)
 	o := records.ReadOptions{NoSecrets: true, SkipDeleted: true}
 	o.Filter = func(r *kgo.Record) bool { return f.selection.Filter(d.decode(ctx, r)) || d.err() != nil }
 	if report := f.selection.Progress; report != nil {
 		var searched atomic.Int64
-		total := records.Total(spans)
+		total := records.Total(f.logs)
 		o.Progress = func(n, _ int64) { report(searched.Add(n), total) }
 	}
 
-	err = records.Read(ctx, f.cl, spans, o, func(r *kgo.Record) error { return cmp.Or(d.err(), f.add(ctx, r)) })
+	err := records.Read(ctx, f.cl, f.logs, o, func(r *kgo.Record) error { return cmp.Or(d.err(), f.add(ctx, r)) })
 	f.Unsearched = d.undecoded.Note("searched")
 	return err
 }

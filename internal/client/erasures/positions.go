@@ -23,14 +23,16 @@ func ParsePosition(text string) (records.Position, error) {
 	return records.Position{Partition: int32(p), Offset: int64(o)}, nil
 }
 
-// Fingerprint is equal for two plans if they erase the same records. It says nothing about their keys and values.
-func (p *Plan) Fingerprint() string {
+// Fingerprint is equal for two lists of plans if they erase the same records. It says nothing about their keys and values.
+func Fingerprint(plans []*Plan) string {
 	sum := sha256.New()
-	fmt.Fprintln(sum, p.target.ID)
+	for _, p := range plans {
+		fmt.Fprintln(sum, p.target.ID)
 
-	for _, partition := range slices.Sorted(maps.Keys(p.found)) {
-		for _, offset := range slices.Sorted(maps.Keys(p.found[partition])) {
-			fmt.Fprintln(sum, partition, offset, p.found[partition][offset].epoch)
+		for _, partition := range slices.Sorted(maps.Keys(p.found)) {
+			for _, offset := range slices.Sorted(maps.Keys(p.found[partition])) {
+				fmt.Fprintln(sum, partition, offset, p.found[partition][offset].epoch)
+			}
 		}
 	}
 	return fmt.Sprintf("%x", sum.Sum(nil))

@@ -131,8 +131,12 @@ func (e *Encoder) forms(ctx context.Context, text, name string) ([]lookup.Form, 
 
 	forms := []lookup.Form{{Bytes: []byte(text)}}
 	compact, isJSON := parse(formatJSON, text)
-	if isJSON && bytes.IndexAny(compact, "{[") == 0 && string(compact) != text {
-		forms = append(forms, lookup.Form{Bytes: compact})
+	if isJSON && bytes.IndexAny(compact, "{[") == 0 {
+		for _, spelling := range [][]byte{compact, spaced(compact)} {
+			if !slices.ContainsFunc(forms, func(f lookup.Form) bool { return bytes.Equal(f.Bytes, spelling) }) {
+				forms = append(forms, lookup.Form{Bytes: spelling})
+			}
+		}
 	}
 
 	// People write a key that is a string without quotes.

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"math"
 	"strconv"
 	"strings"
@@ -54,4 +55,14 @@ func parse(format, text string) (key []byte, ok bool) {
 		return bigEndian(math.Float64bits(f)), err == nil
 	}
 	return []byte(text), true
+}
+
+// spaced returns compact JSON with a space after each comma and colon, as Python and PostgreSQL write it.
+func spaced(compact []byte) []byte {
+	out, err := jsontext.AppendFormat(nil, compact, jsontext.SpaceAfterComma(true), jsontext.SpaceAfterColon(true),
+		jsontext.PreserveRawStrings(true))
+	if err != nil {
+		return compact
+	}
+	return out
 }

@@ -30,11 +30,36 @@ type erasureBody struct {
 	Fingerprint string
 }
 
-// erasurePreview is what an erasure is going to do.
+// erasurePreview is what an erasure is going to do. For a queue, it includes the delayed and the dead jobs.
 type erasurePreview struct {
-	*erasures.Plan
-	Fingerprint string    `json:"fingerprint"`
-	First       []preview `json:"first"`
+	Records int `json:"records"`
+	Deletes int `json:"deletes"`
+	// IsEmpty is false without records too, if backups may have earlier ones.
+	IsEmpty     bool            `json:"is_empty"`
+	Notes       []string        `json:"notes"`
+	Fingerprint string          `json:"fingerprint"`
+	First       []erasedExcerpt `json:"first"`
+}
+
+type erasedExcerpt struct {
+	preview
+	Topic string `json:"topic"`
+}
+
+func (e *erasurePreview) add(p *erasures.Plan) {
+	e.Records += p.Records
+	e.Deletes += p.Deletes
+	e.IsEmpty = e.IsEmpty && p.IsEmpty()
+
+	e.Notes = append(e.Notes, p.Notes...)
+	if p.Unsearched != "" {
+		e.Notes = append(e.Notes, p.Unsearched)
+	}
+
+	for _, r := range p.Preview {
+		shown := preview{Partition: r.Partition, Offset: r.Offset, Key: excerptOf(r.Key, rowBytes), Value: excerptOf(r.Value, rowBytes)}
+		e.First = append(e.First, erasedExcerpt{shown, p.Topic})
+	}
 }
 
 func listErasures(q *request) (any, error) {
@@ -45,17 +70,14 @@ func listErasures(q *request) (any, error) {
 
 func previewErasure(q *request) (any, error) {
 	var body erasureBody
-	plan, err := q.planErasure(&body)
+	plans, err := q.planErasure(&body)
 	if err != nil {
 		return nil, err
 	}
 
-	shown := erasurePreview{Plan: plan, Fingerprint: plan.Fingerprint(), First: []preview{}}
-	for _, r := range plan.Preview {
-		shown.First = append(shown.First, preview{
-			Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(),
-			Key: excerptOf(r.Key, rowBytes), Value: excerptOf(r.Value, rowBytes),
-		})
+	shown := erasurePreview{IsEmpty: true, Fingerprint: erasures.Fingerprint(plans), First: []erasedExcerpt{}}
+	for _, p := range plans {
+		shown.add(p)
 	}
 	return shown, nil
 }
@@ -63,12 +85,12 @@ func previewErasure(q *request) (any, error) {
 // eraseRecords erases nothing that the preview has not counted.
 func eraseRecords(q *request) (any, error) {
 	var body erasureBody
-	plan, err := q.planErasure(&body)
+	plans, err := q.planErasure(&body)
 	if err != nil {
 		return nil, err
 	}
 
-	if plan.Records == 0 || plan.Fingerprint() != body.Fingerprint {
+	if erasures.Fingerprint(plans) != body.Fingerprint {
 		f := failure.Invalid("nothing was erased, because the records are no longer those of the preview")
 		f.Try = "find the records again"
 		return nil, f
@@ -78,16 +100,12 @@ func eraseRecords(q *request) (any, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(q.ctx), changeTimeout)
 	defer cancel()
 
-	request := erasures.NewRequest()
-	id, err := plan.Apply(ctx, q.client, request)
-	if err != nil {
-		return nil, err
-	}
-	return map[string]string{"request": request}, erasures.AwaitHidden(ctx, q.client, request, id)
+	request, err := erasures.ApplyAll(ctx, q.client, plans)
+	return map[string]string{"request": request}, err
 }
 
 // planErasure decodes a request into body, and searches its topic for as long as the browser waits.
-func (q *request) planErasure(body *erasureBody) (*erasures.Plan, error) {
+func (q *request) planErasure(body *erasureBody) ([]*erasures.Plan, error) {
 	if err := q.decode(body); err != nil {
 		return nil, err
 	}
@@ -100,7 +118,7 @@ func (q *request) planErasure(body *erasureBody) (*erasures.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return erasures.Find(q.http.Context(), q.client, topic, selection)
+	return erasures.FindAll(q.http.Context(), q.client, topic, selection)
 }
 
 func (q *request) selectionOf(body *erasureBody) (s erasures.Selection, err error) {

@@ -34,7 +34,7 @@ func TestAnErasureTakesOnlyWhatItsPreviewHasShown(t *testing.T) {
 		answer := call(s, "POST /topic/erase/preview", "{"+selection+"}").Body
 
 		var shown erasurePreview
-		if err := json.Unmarshal(answer.Bytes(), &shown); err != nil || shown.Plan == nil || shown.Records != records || len(shown.First) != records {
+		if err := json.Unmarshal(answer.Bytes(), &shown); err != nil || shown.Records != records || len(shown.First) != records {
 			t.Fatalf("%s %s: %s", by, text, answer)
 		}
 		return fmt.Sprintf(`{%s,"fingerprint":%q}`, selection, shown.Fingerprint)

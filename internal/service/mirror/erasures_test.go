@@ -62,6 +62,21 @@ func TestAFailoverRightAfterAnErasureBringsNothingBack(t *testing.T) {
 	})
 }
 
+func TestAPausedStandbyErasesToo(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.old.CreateTopic(t, "plain", 1, 1)
+		f.old.mustWrite("plain", 0, "a=1", "ada=1", "b=1")
+		f.start()
+		f.create(standby)
+		f.awaitCut()
+
+		f.check(f.store.Pause(f.ctx, name))
+		time.Sleep(time.Minute)
+		f.check(f.old.erase("plain", "ada")())
+		f.new.expectValues("plain", "a=1", "b=1")
+	})
+}
+
 func TestAMirrorThatWasDownErasesWhenItContinues(t *testing.T) {
 	inBubble(t, 1, func(t *testing.T, f *fixture) {
 		f.old.CreateTopic(t, "plain", 1, 1)

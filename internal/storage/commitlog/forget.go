@@ -69,55 +69,72 @@ func (l *Log) trim(ctx context.Context, now int64) error {
 
 	ss := &l.store
 	ss.st.Lock()
-	s, start, whole := ss.dueForTrim(o, now)
-	active, truncations := s == ss.segs.last(), ss.truncations
+	t, found := ss.nextTrim()
+	due := found && (t.whole || ss.isDue(t, o, now))
 	ss.st.Unlock()
-
-	if s == nil || l.Failed() != nil || !ss.tryLockCopies() {
+	if !due || l.Failed() != nil || !ss.tryLockCopies() {
 		return nil
 	}
 	defer ss.unlockCopies()
 
-	// A tiered log keeps whole batches, because it has to have the same bytes as an object that it repairs.
-	w := rewrite{log: l, old: s, truncations: truncations}
-	w.filter = func(b record.Batch) (record.Batch, error) {
-		if b.BaseOffset() >= start || o.Tiered {
-			return b, nil
-		}
-		return l.withoutRecordsBefore(b, start), nil
-	}
-
-	if !whole {
-		if needed, err := w.planTrim(start); err != nil || !needed {
-			return err
-		}
-	}
-	if active {
-		if rolled, err := l.rollEarly(s, now, minRollInterval); err != nil || !rolled {
-			return err
-		}
-	}
-
-	if whole {
-		return l.deleteBeforeStart()
-	}
-	return w.run(ctx)
+	return l.runTrim(ctx, t, func() (bool, error) { return l.rollEarly(t.segment, now, minRollInterval) })
 }
 
-// dueForTrim returns the first segment if trim has work there, and the log's start. whole says that the segment has no later
-// record. st is held.
-func (ss *segmentStore) dueForTrim(o *Options, now int64) (s *segment, start int64, whole bool) {
+// EraseBeforeStart takes the records before the log's start out of its segments at once. Dir.EraseDeleted then removes the old
+// files. It is for an erasure, which cannot name those records.
+func (l *Log) EraseBeforeStart(ctx context.Context) error {
+	ss := &l.store
+	if err := ss.lockCopies(ctx); err != nil {
+		return err
+	}
+	defer ss.unlockCopies()
+
+	for { // until a segment with later records has been rewritten
+		ss.st.Lock()
+		t, found := ss.nextTrim()
+		ss.st.Unlock()
+		if err := errors.Join(ctx.Err(), l.Failed()); err != nil || !found {
+			return err
+		}
+
+		err := l.runTrim(ctx, t, func() (bool, error) { return true, l.rollBefore(t.segment.Base + 1) })
+		switch {
+		case errors.Is(err, errDropped): // retention or a truncation was faster
+		case err != nil || !t.whole:
+			return err
+		}
+	}
+}
+
+// pendingTrim is a first segment with records before the log's start.
+type pendingTrim struct {
+	segment *segment
+	start   int64
+	// whole says that the segment has no later record, and active that it is not sealed.
+	whole, active bool
+	truncations   uint32
+}
+
+// nextTrim reports whether the first segment may have records before the log's start. st is held.
+func (ss *segmentStore) nextTrim() (t pendingTrim, found bool) {
 	if len(ss.segs) == 0 {
-		return nil, 0, false
+		return t, false
 	}
 
-	s, end := ss.segs[0], ss.segs.endOf(0, ss.end)
-	switch {
-	case s.Base >= ss.start || s.size == 0 || s.clearTo >= ss.start:
-		return nil, 0, false
-	case end <= ss.start:
-		return s, ss.start, true
-	case s.partlyDeleted == 0:
+	s := ss.segs[0]
+	return pendingTrim{
+		segment:     s,
+		start:       ss.start,
+		whole:       ss.segs.endOf(0, ss.end) <= ss.start,
+		active:      s == ss.segs.last(),
+		truncations: ss.truncations,
+	}, s.Base < ss.start && s.size > 0 && s.clearTo < ss.start
+}
+
+// isDue reports whether a segment that also has later records should be rewritten at now. st is held.
+func (ss *segmentStore) isDue(t pendingTrim, o *Options, now int64) bool {
+	s := t.segment
+	if s.partlyDeleted == 0 {
 		s.partlyDeleted = now
 	}
 
@@ -125,12 +142,36 @@ func (ss *segmentStore) dueForTrim(o *Options, now int64) (s *segment, start int
 	// them. Its own retention deletes them soon after. To copy each one first would double the writes of a busy log.
 	expiring := o.Delete && (o.RetentionMs >= 0 && now-s.oldest() > o.RetentionMs ||
 		o.RetentionBytes >= 0 && ss.segs.size() >= o.RetentionBytes)
-	mostly := ss.start-s.Base > end-ss.start
+	mostly := t.start-s.Base > ss.segs.endOf(0, ss.end)-t.start
+	return mostly && !expiring || now-s.partlyDeleted >= maxPartlyDeleted
+}
 
-	if mostly && !expiring || now-s.partlyDeleted >= maxPartlyDeleted {
-		return s, ss.start, false
+// runTrim deletes or rewrites a segment. The caller has called lockCopies. seal ends an active one, or reports that it has to wait.
+func (l *Log) runTrim(ctx context.Context, t pendingTrim, seal func() (bool, error)) error {
+	// A tiered log keeps whole batches, because it has to have the same bytes as an object that it repairs.
+	tiered := l.opts.Load().Tiered
+	w := rewrite{log: l, old: t.segment, truncations: t.truncations}
+	w.filter = func(b record.Batch) (record.Batch, error) {
+		if b.BaseOffset() >= t.start || tiered {
+			return b, nil
+		}
+		return l.withoutRecordsBefore(b, t.start), nil
 	}
-	return nil, 0, false
+	if !t.whole {
+		if needed, err := w.planTrim(t.start); err != nil || !needed {
+			return err
+		}
+	}
+
+	if t.active {
+		if sealed, err := seal(); err != nil || !sealed {
+			return err
+		}
+	}
+	if t.whole {
+		return l.deleteBeforeStart()
+	}
+	return w.run(ctx)
 }
 
 // planTrim sets base for a log that begins at start, and reports whether the rewrite would remove anything.

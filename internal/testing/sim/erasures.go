@@ -297,6 +297,10 @@ func (e *eraser) checkDisks(r *run) error {
 	var found error
 	for _, m := range r.c.Running() {
 		remains.Files(m.disk, ".", func(name string, data []byte) {
+			if strings.HasPrefix(name, unmountedPrefix) { // that volume is no longer in the machine
+				return
+			}
+
 			for _, marker := range markersIn(data) {
 				if done[marker] && image.Broker(m.ID) != nil {
 					found = fmt.Errorf("erased-on-disk: the erasure of %s is done, and %s has it in %s", marker, m.Name, name)

@@ -126,9 +126,12 @@ func mountWALsLate(r *run) (string, func()) {
 	return "power off all, and mount the volumes of their write-ahead logs late", nothing
 }
 
+// unmountedPrefix begins the names of the volumes that no node can reach.
+const unmountedPrefix = "unmounted"
+
 // unmountWAL gives a machine's volume another name, and returns that.
 func (r *run) unmountWAL(m *Machine) string {
-	name := fmt.Sprint("unmounted", m.nextSeed())
+	name := fmt.Sprint(unmountedPrefix, m.nextSeed())
 	if err := errors.Join(m.disk.MkdirAll(walDir), m.disk.Rename(walDir, name), m.disk.SyncDir(".")); err != nil {
 		r.problem("unmount the volume of %s: %v", m.Name, err)
 	}

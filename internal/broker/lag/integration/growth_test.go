@@ -24,6 +24,7 @@ import (
 	"github.com/klamm/klamm/internal/kafka/sharemember"
 	"github.com/klamm/klamm/internal/protocol/growth"
 	"github.com/klamm/klamm/internal/protocol/tagged"
+	"github.com/klamm/klamm/internal/client/erasures"
 )
 
 // The tests of package grow are here, because it relies on the lag of groups. Their time is virtual.
@@ -304,6 +305,29 @@ func TestMarkersAndAbortedRecordsDoNotKeepAGroupBeforeTheLine(t *testing.T) {
 
 		f.must(job.EndTransaction(f.Context(), kgo.TryAbort))
 		f.expectHeld(2*time.Second, "t", nil, "")
+	})
+}
+
+func TestAnErasedRecordAtTheEndOfABatchDoesNotKeepAGroupBeforeTheLine(t *testing.T) {
+	onThreeNodes(t, 3, func(f fixture) {
+		writer := f.connect(kgo.ManualFlushing())
+		for _, key := range []string{"stays", "goes"} {
+			writer.Produce(f.Context(), &kgo.Record{Topic: "t", Key: []byte(key)}, nil)
+		}
+		f.must(writer.Flush(f.Context()))
+		writer.Close()
+
+		topic, err := topics.FindOne(f.Context(), f.cl, "t")
+		f.must(err)
+		plan, err := erasures.Find(f.Context(), f.cl, topic, erasures.Selection{Keys: []string{"goes"}})
+		f.must(err)
+		_, err = plan.Apply(f.Context(), f.cl, "request")
+		f.must(err)
+
+		f.commit("reader", 1, 0, 0) // librdkafka commits after the last record that it has got
+		f.member("reader", kgo.MetadataMaxAge(5*time.Second))
+		f.grow("t", 6)
+		f.expectHeld(20*time.Second, "t", nil, "")
 	})
 }
 

@@ -51,12 +51,12 @@ func (r *Reconciler) runErasures(ctx context.Context) {
 	}
 }
 
-// followErasures does a round in each direction that has topics.
+// followErasures does a round in each direction that has topics. A paused mirror does too, because it can fail over.
 func (r *Reconciler) followErasures(ctx context.Context) {
-	topics, paused := r.topics()
+	topics, _ := r.topics()
 	for _, f := range r.erasures {
 		hasTopics := len(where(topics, func(t *mirrors.Topic) bool { return t.Reversed == f.reversed })) > 0
-		if !paused && hasTopics {
+		if hasTopics {
 			f.failure.Store(new(f.follow(ctx)))
 		}
 	}

@@ -19,12 +19,15 @@ interface Selection {
   all_versions: boolean;
 }
 
+type Row = RecordPreview & { topic: string };
+
 interface Plan {
   records: number;
   deletes: number;
-  unsearched?: string;
+  is_empty: boolean;
+  notes: string[] | null;
   fingerprint: string;
-  first: RecordPreview[];
+  first: Row[];
 }
 
 const ways: Record<By, { label: string; hint: string }> = {
@@ -38,7 +41,8 @@ const keyFormats: Choices = [
   'text', 'hex', 'base64', 'int16', 'int32', 'int64', 'uint32', 'uint64', 'float32', 'float64', 'uuid',
 ];
 
-const columns: Column<RecordPreview>[] = [
+const columns: Column<Row>[] = [
+  { title: 'Topic', cell: (r) => r.topic },
   { title: 'Partition', kind: 'number', cell: (r) => r.partition },
   { title: 'Offset', kind: 'number', cell: (r) => offset(r.offset) },
   { title: 'Key', kind: 'code', cell: (r) => <Brief part={r.key} /> },
@@ -61,10 +65,10 @@ function Found({ plan }: { plan: Plan }): ReactNode {
   return (
     <div className="preview">
       {plan.records === 0
-        ? <p>The topic has no such record.</p>
-        : <Table label="Preview" columns={columns} rows={plan.first} rowKey={recordID} />}
+        ? <p>The topic has no such record.{!plan.is_empty && ' Its files and backups may have earlier ones.'}</p>
+        : <Table label="Preview" columns={columns} rows={plan.first} rowKey={(r) => `${r.topic} ${recordID(r)}`} />}
       {more > 0 && <p>And {plural(more, 'more record')}.</p>}
-      <Notes notes={plan.unsearched ? [plan.unsearched] : []} />
+      <Notes notes={plan.notes} />
     </div>
   );
 }
@@ -87,12 +91,13 @@ function EraseDialog({ name, onClose }: { name: string; onClose: () => void }): 
   };
   const run = async (): Promise<string> => {
     await post('/topic/erase', { name, ...selection, fingerprint: plan?.fingerprint });
-    return `Erased ${plural(plan?.records ?? 0, 'record')}.`;
+    return plan?.records ? `Erased ${plural(plan.records, 'record')}.` : 'Erased any earlier records of the key.';
   };
 
   return (
     <ActionDialog title={`Erase records of topic ${name}`} submit="Erase records" run={run} onClose={onClose} confirm={name} wide
-      disabled={!plan?.records} command={klamm('topic erase', [name], { ...flagsOf(selection), confirm: name })} loss={lossOf(plan)}>
+      disabled={!plan || plan.is_empty}
+      command={klamm('topic erase', [name], { ...flagsOf(selection), confirm: name })} loss={lossOf(plan)}>
       <Select label="Select by" value={selection.by} onChange={(by) => change({ by: by as By, format: '', all_versions: false })}
         choices={Object.entries(ways).map(([by, { label }]) => [by, label])} />
       <Field {...ways[selection.by]} value={selection.text} onChange={(text) => change({ text })} required />
