@@ -117,6 +117,8 @@ func TestAFollowerDoesNotCopyWhatItsOwnRetentionDeletesSoon(t *testing.T) {
 
 func TestAQueueThatTrimsEverySecondDoesNotGetAFileEverySecond(t *testing.T) {
 	inBubble(t, time.Second, keepForever, func(m *markedLog, _ *Cleaner) {
+		time.Sleep(time.Second / 2) // so that no check runs between an append and its trim
+
 		bases := map[int64]bool{}
 		for range 100 {
 			m.add(1)
