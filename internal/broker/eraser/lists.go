@@ -50,11 +50,15 @@ func (l Lists) put(ctx context.Context, key string, data []byte) error {
 // Homes returns the homes of a cluster that have lists or successors.
 func (l Lists) Homes(ctx context.Context, cluster string) (map[tiering.Home]bool, error) {
 	homes := map[tiering.Home]bool{}
-	err := l.store.List(ctx, erasing.FolderOfCluster(cluster), func(o objectstore.Object) error {
+	note := func(o objectstore.Object) error {
 		homes[tiering.Home(cluster+"/"+path.Base(path.Dir(o.Key)))] = true
 		return nil
-	})
-	return homes, err
+	}
+
+	if err := l.store.List(ctx, erasing.FolderOfCluster(cluster), note); err != nil {
+		return nil, err
+	}
+	return homes, l.store.List(ctx, erasing.SuccessorFolderOfCluster(cluster), note)
 }
 
 // Since returns what was erased in a home after an erasure, and in its successors.
@@ -64,12 +68,10 @@ func (l Lists) Since(ctx context.Context, home tiering.Home, after erasing.ID) (
 
 // since reads the last of some homes, each of which is a successor of the one before.
 func (l Lists) since(ctx context.Context, line []tiering.Home, after erasing.ID) ([]erasure.Part, error) {
-	var lists, successors []string
+	var lists []string
 	err := l.store.List(ctx, erasing.Folder(line[len(line)-1]), func(o objectstore.Object) error {
 		if id, ok := erasing.ParseListKey(o.Key); ok && id > after {
 			lists = append(lists, o.Key)
-		} else if erasing.IsSuccessorKey(o.Key) {
-			successors = append(successors, o.Key)
 		}
 		return nil
 	})
@@ -82,7 +84,7 @@ func (l Lists) since(ctx context.Context, line []tiering.Home, after erasing.ID)
 		return nil, err
 	}
 
-	inherited, err := l.ofSuccessors(ctx, line, successors)
+	inherited, err := l.ofSuccessors(ctx, line)
 	return erasure.Merge(append(parts, inherited...)), err
 }
 
@@ -109,7 +111,16 @@ func (l Lists) readLists(ctx context.Context, keys []string) (parts []erasure.Pa
 
 // ofSuccessors returns what successors have erased of the records that they got from the last home. Their own records have
 // offsets that the home, or another successor, may have given to others.
-func (l Lists) ofSuccessors(ctx context.Context, line []tiering.Home, keys []string) (parts []erasure.Part, err error) {
+func (l Lists) ofSuccessors(ctx context.Context, line []tiering.Home) (parts []erasure.Part, err error) {
+	var keys []string
+	err = l.store.List(ctx, erasing.SuccessorFolder(line[len(line)-1]), func(o objectstore.Object) error {
+		keys = append(keys, o.Key)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+
 	ends := map[tiering.Home]map[int32]int64{}
 	for _, key := range keys {
 		var s erasing.Successor

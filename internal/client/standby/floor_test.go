@@ -33,7 +33,7 @@ func TestCompactionStaysBelowTheFloorOnAllReplicas(t *testing.T) {
 
 		w.append(3, plain(3, 6, "k")...)
 		w.set(mirroring.KeyStandby)
-		w.expect("[4k 5k] 0/6/6", 1, 2, 3)
+		w.expect("[5k] 0/6/6", 1, 2, 3) // segment.ms ends the active segment without an append
 		w.quiet()
 	})
 }

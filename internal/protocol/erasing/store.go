@@ -51,14 +51,18 @@ func ParseListKey(key string) (ID, bool) {
 	return ID(id), isList && err == nil
 }
 
+// SuccessorFolderOfCluster returns the prefix of the successors of a cluster's homes. It is outside the cluster's own folder,
+// which a restore into another cluster leaves untouched.
+func SuccessorFolderOfCluster(cluster string) string { return "successors/" + cluster + "/" }
+
+// SuccessorFolder returns the prefix of a home's successors.
+func SuccessorFolder(home tiering.Home) string { return SuccessorFolderOfCluster(string(home)) }
+
 // SuccessorKey returns the key of an encoded [Successor] of a home. It depends on the content, so writing it again adds nothing.
 func SuccessorKey(home tiering.Home, encoded []byte) string {
 	sum := sha256.Sum256(encoded)
-	return fmt.Sprintf("%s%x%s", Folder(home), sum[:12], successorExtension)
+	return fmt.Sprintf("%s%x%s", SuccessorFolder(home), sum[:12], successorExtension)
 }
-
-// IsSuccessorKey reports whether a key is from SuccessorKey.
-func IsSuccessorKey(key string) bool { return strings.HasSuffix(key, successorExtension) }
 
 // RestoredKey returns the key of the empty object that marks a home as a successor.
 func RestoredKey(home tiering.Home) string { return Folder(home) + restoredName }
