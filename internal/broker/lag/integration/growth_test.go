@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/erasures"
 	"github.com/klamm/klamm/internal/client/explain"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/queues"
@@ -24,7 +25,6 @@ import (
 	"github.com/klamm/klamm/internal/kafka/sharemember"
 	"github.com/klamm/klamm/internal/protocol/growth"
 	"github.com/klamm/klamm/internal/protocol/tagged"
-	"github.com/klamm/klamm/internal/client/erasures"
 )
 
 // The tests of package grow are here, because it relies on the lag of groups. Their time is virtual.
