@@ -46,6 +46,8 @@ func topicTabs() map[string]condition {
 		"pending": may(auth.Read, auth.Topic),
 		"config":  may(auth.DescribeConfigs, auth.Topic),
 		"access":  on(auth.ClusterName, may(auth.Describe, auth.Cluster)),
+		"erasures": anyOf(may(auth.Read, auth.Topic), may(auth.Delete, auth.Topic),
+			on(auth.ClusterName, may(auth.Describe, auth.Cluster))),
 	}
 }
 
