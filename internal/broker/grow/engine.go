@@ -108,7 +108,10 @@ func updated(before map[wire.UUID]*watch, delta *metadata.Delta, image *metadata
 			growing[id] = w
 		default:
 			growing[id] = newWatch(t, now)
-			if delta.Compared { // the broker has started, and the producers that it had are reconnecting
+
+			// The broker has started, or a deleted topic is back with its line. Its producers are reconnecting then, and
+			// the coordinators may not have given a restored topic's offsets back to its groups yet.
+			if delta.Compared || t.Growth.Line != nil {
 				growing[id].disturb(now)
 			}
 		}

@@ -41,6 +41,8 @@ func (f fixture) grow(topic string, to int) {
 func (f fixture) write(topic string, partitions ...int32) {
 	f.Helper()
 
+	time.Sleep(100 * time.Millisecond) // the client may ask any broker, so all have to know the partitions
+
 	cl := f.connect(kgo.ClientID("once"))
 	defer cl.Client.Close()
 	for _, partition := range partitions {
