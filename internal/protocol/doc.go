@@ -13,7 +13,8 @@
 //   - releases: the feature level of each release
 //   - balancing: what the balancer shares with clients: its keys and its status (status.go)
 //   - slowdisk: what brokers, the controller and clients share about disks that are set aside (slowdisk.go)
-//   - queue: what brokers and clients share about job queues: keys, and the counts of jobs
+//   - queue: what brokers and clients share about job queues: keys, the ids and expiry of jobs, and their counts
+//   - dedup: what they share about topics that accept each id once
 //   - delay: what brokers, the scheduler and clients share about delay topics: keys, headers and the checkpoint
 //     (checkpoint.go)
 //   - mirroring: what brokers and the mirror share: the keys of a mirror topic, and the append that keeps offsets
