@@ -18,6 +18,7 @@ func SendJobs(a *app.App) *cobra.Command {
 		Use: "send NAME", Short: "Send each line of standard input or of files as a job", Args: app.Exactly("NAME"),
 		Example: `  echo 'welcome ada' | klamm queue send emails
   echo 'survey ada' | klamm queue send emails --delay 7d
+  echo 'reset ada' | klamm queue send emails --id reset-4711 --ttl 15m
   klamm queue send emails --file customers.csv -f csv`,
 	}
 
@@ -25,6 +26,8 @@ func SendJobs(a *app.App) *cobra.Command {
 	p.addInputFlags(c)
 	c.Flags().Lookup("delay").Usage = "run each job after this time, such as 5m"
 	c.Flags().Lookup("deliver-at").Usage = "run the jobs at this time"
+	c.Flags().Lookup("id").Usage = "id of the only job; a queue with --dedup accepts each id once"
+	p.ttl.add(c)
 	dry := app.DryRunFlag(c)
 
 	c.RunE = func(c *cobra.Command, args []string) error {

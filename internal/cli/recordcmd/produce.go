@@ -191,6 +191,8 @@ type producing struct {
 	rate        string
 	table       *tableFlags
 	delay       *delayFlags
+	ids         *idFlags
+	ttl         ttlFlag
 
 	base   kgo.Record
 	time   time.Time // of every record; zero for none
@@ -215,6 +217,7 @@ func (p *producing) addInputFlags(c *cobra.Command) {
 	f.BoolVar(&p.binary, "binary", false, "keep byte order marks, UTF-16 and CRLF in lines as they are")
 	p.table = newTableFlags(c)
 	p.delay = newDelayFlags(c)
+	p.ids = newIDFlags(c)
 	p.encodings = []*encodeFlags{
 		newEncodeFlags(p.app, c, schema.Key, "encode-key", "key-"),
 		newEncodeFlags(p.app, c, schema.Value, "encode", ""),
@@ -252,6 +255,9 @@ func (p *producing) check(c *cobra.Command) error {
 		return err
 	}
 	if err := p.delay.check(c, p.topic, p.app.Time()); err != nil {
+		return err
+	}
+	if err := cmp.Or(p.ids.check(c), p.ttl.check(c)); err != nil {
 		return err
 	}
 	p.keyed = c.Flags().Changed("key")
@@ -338,11 +344,23 @@ func (p *producing) prepare(in *records.JSONRecord) (*kgo.Record, error) {
 	}
 	r.Headers = append(r.Headers, p.base.Headers...)
 	p.delay.apply(r)
+	p.ttl.apply(r)
+	if err := p.ids.apply(r); err != nil {
+		return nil, failure.Input(err, "record %d has no id", p.read)
+	}
 	return r, nil
 }
 
 // each reads the input until ctx ends, and passes every record to write.
 func (p *producing) each(ctx context.Context, write func(*kgo.Record) error) error {
+	if p.ids.id != "" {
+		return writeOnly(ctx, p.readAll, write)
+	}
+	return p.readAll(ctx, write)
+}
+
+// readAll is each for any number of records.
+func (p *producing) readAll(ctx context.Context, write func(*kgo.Record) error) error {
 	if len(p.files) == 0 {
 		return p.eachOf(ctx, "-", write)
 	}
@@ -473,6 +491,10 @@ func (p *producing) checkTopic(ctx context.Context, cl *client.Client) error {
 		}
 	}
 
+	if err := p.ttl.checkCluster(ctx, cl); err != nil {
+		return err
+	}
+
 	err := p.delay.checkTopic(ctx, cl, p.topic)
 	if err != nil && p.queue != "" && failure.From(err).Code == failure.CodeAuth {
 		return nil // a sender need not be allowed to see how a queue is set up
@@ -556,7 +578,7 @@ func (p *producing) dryRun(c *cobra.Command, flags *ProducerFlags) error {
 			return f
 		case r.Partition >= 0:
 			t.partitions[r.Partition]++
-		case r.Key != nil && t.size > 0 && flags.partitioner != "round-robin":
+		case t.size > 0 && (records.PlacingID(r) != nil || r.Key != nil && flags.partitioner != "round-robin"):
 			t.partitions[int32(t.by.PartitionByBackup(r, t.size, nil))]++
 		default:
 			t.spread++

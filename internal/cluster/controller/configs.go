@@ -236,6 +236,9 @@ func (a *alteration) decide(img *metadata.Image, env *Env, receiver int32) ([]*w
 		if err := limitTeamTopic(img, env, a.name, old, next); err != nil {
 			return nil, err
 		}
+		if err := addDedupConfigs(img, env, old, next); err != nil {
+			return nil, err
+		}
 		if err := alterTieredTopic(img, env, a.name, old, next); err != nil {
 			return nil, err
 		}

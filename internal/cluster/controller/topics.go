@@ -136,6 +136,9 @@ func (c *creation) create(t *wire.CreateTopicsRequestCreatableTopic, result *wir
 	if err := limitTeamTopic(c.img, c.env, t.Name, nil, values); err != nil {
 		return err
 	}
+	if err := addDedupConfigs(c.img, c.env, nil, values); err != nil {
+		return err
+	}
 	if err := checkNewTieredTopic(c.img, c.env, t.Name, values); err != nil {
 		return err
 	}
@@ -547,6 +550,9 @@ func createPartitions(req *wire.CreatePartitionsRequest, by Asker) Decision {
 			}
 			if err == nil {
 				err = checkDelayPartitions(img, t.Name, int(t.Count), grown)
+			}
+			if err == nil {
+				err = checkDedupPartitions(img, t.Name)
 			}
 			if err == nil {
 				err = room.addPartitions(t.Name, parts, func() error {

@@ -93,6 +93,8 @@ var classes = map[string]Class{
 	"confluent.value.subject.name.strategy": Plain,
 	"errors.deadletterqueue.group.enable":   Plain,
 	"klamm.check.compressed.batches":        Plain,
+	"klamm.dedup.max.ids":                   Plain,
+	"klamm.dedup.window.ms":                 Plain,
 	"klamm.delay.max.ms":                    Plain,
 	"klamm.key.payload.validation":          Plain,
 	"klamm.queue.enable":                    Plain,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/protocol/dedup"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/tiering"
@@ -23,7 +24,7 @@ const (
 // The few that other packages obey are here to keep the list complete.
 func TopicConfigKeys() []config.Key {
 	codecs, policies, timestampTypes, gzipLevel := checks()
-	return []config.Key{
+	keys := []config.Key{
 		{Name: "cleanup.policy", Scope: config.Topic, Kind: config.List, Default: "delete", Synonyms: []string{"log.cleanup.policy"}, Check: policies,
 			Doc: "What happens to old records: delete removes them by age and size, compact keeps the last record of each key. Both can be set; an empty list keeps everything."},
 		{Name: "compression.gzip.level", Scope: config.Topic, Kind: config.Int, Default: "-1", Synonyms: []string{"compression.gzip.level"}, Check: gzipLevel,
@@ -115,6 +116,7 @@ func TopicConfigKeys() []config.Key {
 		{Name: "unclean.leader.election.enable", Scope: config.Topic, Kind: config.Boolean, Default: "false", Synonyms: []string{"unclean.leader.election.enable"},
 			Doc: "Whether a replica that is not in sync may become the leader if no other replica is available, which can lose records."},
 	}
+	return append(keys, dedup.ConfigKeys()...)
 }
 
 // BrokerConfigKeys returns the broker keys that apply to topics without a value of their own, and those of log directories.
@@ -299,6 +301,17 @@ func OptionsFrom(get func(name string) string) (Options, error) {
 	if o.Tiered || tiering.IsTrue(get(tiering.KeyDeleteOnDisable)) { // they decide what stays when tiering is turned off
 		o.LocalRetentionMs = localLimit(number("local.retention.ms"), o.RetentionMs)
 		o.LocalRetentionBytes = localLimit(number("local.retention.bytes"), o.RetentionBytes)
+	}
+	if get(dedup.KeyWindow) != "" && number(dedup.KeyWindow) > 0 {
+		o.DedupWindowMs = number(dedup.KeyWindow)
+		o.DedupMaxIDs = int(number(dedup.KeyMaxIDs))
+
+		// The controller refuses values that would remove records within the window, but the brokers' defaults can change later.
+		o.Compact = false
+		o.RetentionBytes = -1
+		if o.RetentionMs >= 0 {
+			o.RetentionMs = max(o.RetentionMs, o.DedupWindowMs)
+		}
 	}
 	o.Mirror = strings.TrimSpace(get(mirroring.KeyName))
 	o.Promoting = tiering.IsTrue(get(mirroring.KeyPromoting))

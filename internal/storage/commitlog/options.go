@@ -106,6 +106,10 @@ type Options struct {
 	// TrustCompressed accepts compressed batches without a look at their records
 	// (klamm.check.compressed.batches=false).
 	TrustCompressed bool
+	// DedupWindowMs is for how long the leader drops records with an id that it has appended; 0 means that it drops none
+	// (klamm.dedup.window.ms). DedupMaxIDs limits the ids that it remembers (klamm.dedup.max.ids).
+	DedupWindowMs int64
+	DedupMaxIDs   int
 	// MinInsyncReplicas is min.insync.replicas.
 	MinInsyncReplicas int32
 	// UncleanLeaderElection is unclean.leader.election.enable.
