@@ -165,6 +165,7 @@ func (d *DelayTopics) describe(image *metadata.Image, name string) (delayTopic, 
 		maxDelay: delay.DefaultMaxDelay,
 		owner:    strings.TrimSpace(configs[delay.KeyOwner]),
 	}
+	t.FeedsQueue = queue.IsQueue(image.Config(metadata.TopicResource, target))
 	if limit, err := strconv.ParseInt(strings.TrimSpace(configs[delay.KeyMaxDelay]), 10, 64); err == nil {
 		t.maxDelay = limit
 	}
@@ -222,7 +223,7 @@ func (t delayTopic) checkRecord(r *record.Record, now int64) error {
 	}
 
 	size := len(r.Key) + len(r.Value) + len(r.Headers)
-	if limit := t.targetMaxBytes - copyOverhead; t.targetMaxBytes > 0 && size > limit {
+	if limit := t.targetMaxBytes - copyOverhead - t.AddedBytes(); t.targetMaxBytes > 0 && size > limit {
 		return fmt.Errorf("it has %d bytes without compression, and at most %d fit into topic %s; raise max.message.bytes there",
 			size, limit, t.Target)
 	}

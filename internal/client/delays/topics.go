@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/security/auth"
 )
 
@@ -39,6 +40,7 @@ func Topics(ctx context.Context, cl *client.Client) ([]delay.Topic, error) {
 
 // Among is Topics for a caller that has listed the topics already.
 func Among(ctx context.Context, cl *client.Client, all kadm.TopicDetails) (found []delay.Topic, err error) {
+	isQueue := map[string]bool{}
 	for names := range slices.Chunk(all.Names(), topicsPerRequest) {
 		described := describeTargets(ctx, cl, names)
 		for _, name := range names {
@@ -53,13 +55,19 @@ func Among(ctx context.Context, cl *client.Client, all kadm.TopicDetails) (found
 			if topic := topicOf(all[name], configs); topic.Target != "" {
 				found = append(found, topic)
 			}
+			if queue.IsQueue(map[string]string{queue.KeyEnable: configs.Value(queue.KeyEnable)}) {
+				isQueue[name] = true
+			}
 		}
 	}
 
+	for i := range found {
+		found[i].FeedsQueue = isQueue[found[i].Target]
+	}
 	return found, nil
 }
 
-// Describe returns a delay topic. It fails for any other topic.
+// Describe returns a delay topic. It fails for any other topic. It does not look at the target, so FeedsQueue is false.
 func Describe(ctx context.Context, cl *client.Client, name string) (delay.Topic, error) {
 	details, err := cl.Admin.ListTopics(ctx, name)
 	if err == nil {
@@ -169,8 +177,8 @@ func fetchOffsets(ctx context.Context, cl *client.Client, group string) (kadm.Of
 }
 
 func describeTargets(ctx context.Context, cl *client.Client, names []string) map[string]*settings.Resource {
-	return settings.Describe(ctx, cl,
-		settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: names, Keys: []string{delay.KeyTarget}})
+	keys := []string{delay.KeyTarget, queue.KeyEnable}
+	return settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: names, Keys: keys})
 }
 
 func topicOf(t kadm.TopicDetail, configs *settings.Resource) delay.Topic {

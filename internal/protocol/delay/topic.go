@@ -44,6 +44,18 @@ type Topic struct {
 	Partitions int32
 	// Target is the value of KeyTarget.
 	Target string
+	// FeedsQueue says that the target is a job queue, whose jobs get headers with their origin and their due time.
+	FeedsQueue bool
+}
+
+// AddedBytes returns how much the headers that the scheduler adds to a record may take.
+func (t Topic) AddedBytes() int {
+	const besidesNames = 128 // the prefixes of their keys, their numbers and their lengths
+	if !t.FeedsQueue {
+		return 0
+	}
+
+	return len(t.Name) + 2*len(t.Target) + besidesNames
 }
 
 // Group returns the group of the schedulers that serve a delay topic. It is also their transactional id.

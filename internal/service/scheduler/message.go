@@ -3,6 +3,7 @@ package scheduler
 import (
 	"bytes"
 	"cmp"
+	"slices"
 	"strconv"
 	"time"
 
@@ -10,11 +11,12 @@ import (
 
 	"github.com/klamm/klamm/internal/client/delays"
 	"github.com/klamm/klamm/internal/protocol/delay"
+	jobqueue "github.com/klamm/klamm/internal/protocol/queue"
 )
 
 // What a message and each of its headers take in memory, besides their bytes.
 const (
-	messageOverhead = 96
+	messageOverhead = 104
 	headerOverhead  = 48
 )
 
@@ -24,6 +26,7 @@ type message struct {
 	recordKey, value []byte
 	headers          []kgo.RecordHeader // without the schedule's headers
 	refusedDue       int64              // see delays.RefusedDue
+	appended         int64
 }
 
 // entryOf returns the entry of a record in a delay topic. Brokers refuse malformed headers, so an error means that the topic is
@@ -46,6 +49,7 @@ func entryOf(r *kgo.Record) (entry, error) {
 
 func newMessage(e entry, r *kgo.Record) message {
 	m := message{entry: e, recordKey: bytes.Clone(r.Key), value: bytes.Clone(r.Value), refusedDue: delays.RefusedDue(r)}
+	m.appended = r.Timestamp.UnixMilli()
 	for _, h := range r.Headers {
 		if !delay.IsHeader(h.Key) {
 			m.headers = append(m.headers, kgo.RecordHeader{Key: h.Key, Value: bytes.Clone(h.Value)})
@@ -56,22 +60,49 @@ func newMessage(e entry, r *kgo.Record) message {
 }
 
 // delivery returns the record for the target. Its timestamp is the time of the delivery, so that retention starts then.
-func (m message) delivery(target string, partition int32) *kgo.Record {
-	return &kgo.Record{Topic: target, Partition: partition, Key: m.recordKey, Value: m.value, Headers: m.headers}
+func (m message) delivery(topic delay.Topic, partition int32) *kgo.Record {
+	r := m.record(topic, partition)
+	r.Topic = topic.Target
+	if !topic.FeedsQueue {
+		return r
+	}
+
+	// A job that a worker has sent again with a new delay still has the due time of its last one.
+	key := jobqueue.DueHeader(topic.Target)
+	r.Headers = slices.DeleteFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == key })
+	r.Headers = append(r.Headers, timeHeader(key, m.firstDue()))
+	return r
 }
 
 // renewal returns the record that replaces m at the end of its delay topic.
-func (m message) renewal(topic string, partition int32) *kgo.Record {
-	r := m.delivery(topic, partition)
+func (m message) renewal(topic delay.Topic, partition int32) *kgo.Record {
+	r := m.record(topic, partition)
 	r.Headers = append(r.Headers, timeHeader(delay.HeaderDeliverAt, m.due()))
 	return r
 }
 
 // retry is renewal for a record that its target has refused.
-func (m message) retry(topic string, partition int32, at time.Time) *kgo.Record {
-	r := m.delivery(topic, partition)
+func (m message) retry(topic delay.Topic, partition int32, at time.Time) *kgo.Record {
+	r := m.record(topic, partition)
 	r.Headers = append(r.Headers,
 		timeHeader(delay.HeaderDeliverAt, at.UnixMilli()), timeHeader(delay.HeaderRefused, m.firstDue()))
+	return r
+}
+
+// record returns a copy of m for its delay topic, without a time. The copy of a job says where the job was first sent.
+func (m message) record(topic delay.Topic, partition int32) *kgo.Record {
+	r := &kgo.Record{Topic: topic.Name, Partition: partition, Key: m.recordKey, Value: m.value, Headers: m.headers}
+	if !topic.FeedsQueue {
+		return r
+	}
+
+	r.Headers = append(make([]kgo.RecordHeader, 0, len(m.headers)+2), m.headers...)
+	key := jobqueue.OriginHeader(topic.Target)
+	if !slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == key }) {
+		origin := jobqueue.Origin{Topic: topic.Name, Partition: partition, Offset: m.offset, Time: m.appended}
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: key, Value: []byte(origin.String())})
+	}
+
 	return r
 }
 

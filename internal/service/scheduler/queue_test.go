@@ -122,7 +122,7 @@ func (m *model) finishLoad() {
 
 	renewed := m.queue.loaded(messages)
 	for _, old := range renewed {
-		m.append(old.renewal("", 0))
+		m.append(old.renewal(delay.Topic{}, 0))
 	}
 	if len(renewed) > 0 {
 		m.renewed += len(renewed)

@@ -128,7 +128,7 @@ func (s *session) attempt(ctx context.Context, shipments []*shipment) (delivered
 	for _, sh := range shipments {
 		sh.size = min(sh.size, len(sh.rest))
 		for _, m := range sh.rest[:sh.size] {
-			s.store.append(ctx, m.delivery(s.topic.Target, sh.index))
+			s.store.append(ctx, m.delivery(s.topic, sh.index))
 		}
 	}
 	if err := s.store.producer.Flush(ctx); err != nil {
@@ -165,7 +165,7 @@ func (s *session) setAside(ctx context.Context, sh *shipment, cause error) error
 
 	late := time.Since(time.UnixMilli(m.firstDue()))
 	retryAt := time.Now().Add(min(max(late/4, minRefusedWait), maxRefusedWait))
-	s.store.append(ctx, m.retry(s.topic.Name, sh.index, retryAt))
+	s.store.append(ctx, m.retry(s.topic, sh.index, retryAt))
 	if err := s.store.producer.Flush(ctx); err != nil {
 		return err
 	}

@@ -256,7 +256,7 @@ func (s *session) renew(ctx context.Context, p *partition, old []message) error 
 
 	err := s.commit(ctx, []*partition{p}, func(ctx context.Context) error {
 		for _, m := range old {
-			s.store.append(ctx, m.renewal(s.topic.Name, p.index))
+			s.store.append(ctx, m.renewal(s.topic, p.index))
 		}
 		if err := s.store.producer.Flush(ctx); err != nil {
 			return err
