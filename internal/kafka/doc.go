@@ -14,6 +14,7 @@
 //   - kgotxn: ends a transaction of franz-go's own producer safely, for tools and tests (end.go)
 //   - member: a member of a classic group whose protocol belongs to the caller (classic.go, stay.go)
 //   - sharemember: a member of a share group that fetches while it holds records (member.go, lease.go)
+//   - identity: the id of a queue's job, and where and when it was first sent (identity.go)
 //   - materialize: keeps a topic equal to a function of others: the cuts, commits and repairs of materialized views, in pools
 //     (host.go, run.go)
 //   - frontier: where the topics of a captured database have only whole transactions, and what their connector knows

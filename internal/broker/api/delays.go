@@ -113,7 +113,8 @@ func (d *DelayTopics) observeQueues(delta *metadata.Delta, image *metadata.Image
 	d.queues.Store(&queues)
 }
 
-// checkJobs refuses the jobs of a queue that ask for a delay, because they would run at once. d may be nil.
+// checkJobs refuses the jobs of a queue that ask for a delay, because they would run at once, and those with a malformed time
+// to live, because they would never expire. d may be nil.
 func (d *DelayTopics) checkJobs(p *replica.Partition, produced *replica.Produced, c *rpc.Call) error {
 	if d == nil || !(*d.queues.Load())[p.Topic()] {
 		return nil
@@ -128,8 +129,20 @@ func (d *DelayTopics) checkJobs(p *replica.Partition, produced *replica.Produced
 					h.Key, p.Topic())
 			}
 		}
-		return nil
+		return checkTTL(r)
 	})
+}
+
+func checkTTL(job *record.Record) error {
+	var ttl queue.TTL
+	headers := job.Headers.Iter()
+	for h, ok := headers.Next(); ok; h, ok = headers.Next() {
+		if err := ttl.Add(string(h.Key), h.Value); err != nil {
+			return err
+		}
+	}
+
+	return nil
 }
 
 // Await returns the delay topics, sorted by name, once they differ from known. It fails only if ctx ends.
@@ -226,6 +239,12 @@ func (t delayTopic) checkRecord(r *record.Record, now int64) error {
 	if limit := t.targetMaxBytes - copyOverhead - t.AddedBytes(); t.targetMaxBytes > 0 && size > limit {
 		return fmt.Errorf("it has %d bytes without compression, and at most %d fit into topic %s; raise max.message.bytes there",
 			size, limit, t.Target)
+	}
+
+	if t.FeedsQueue {
+		if err := checkTTL(r); err != nil {
+			return err
+		}
 	}
 
 	var schedule delay.Schedule

@@ -59,7 +59,7 @@ func appendWithout(spans []share.Span, span share.Span, erased []int64) []share.
 			break
 		}
 		if at > span.First {
-			spans = append(spans, share.Span{First: span.First, Last: at - 1})
+			spans = append(spans, share.Span{First: span.First, Last: at - 1, Expired: span.Expired})
 		}
 		span.First = at + 1
 	}

@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
-	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/share"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/foundation/code"
@@ -21,9 +19,6 @@ import (
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
-
-// headerPrefix begins the names of the headers that say where a dead letter comes from (KIP-1191).
-const headerPrefix = "__dlq.errors."
 
 // lettersAtOnce is how many dead letters are written with one request, and letterBytes how many bytes of copied records.
 const (
@@ -37,12 +32,11 @@ const (
 func (p *Partition) bury(ctx context.Context) {
 	for {
 		p.mu.Lock()
-		var l share.Letter
-		ok := p.state != nil
-		if ok {
-			l, ok = p.state.Dead()
+		var letters []share.Letter
+		if p.state != nil {
+			letters = p.state.Letters(lettersAtOnce)
 		}
-		if !ok {
+		if len(letters) == 0 {
 			p.burying = false
 			p.mu.Unlock()
 			p.tidy()
@@ -51,10 +45,9 @@ func (p *Partition) bury(ctx context.Context) {
 		s := p.settings
 		p.mu.Unlock()
 
-		l.Last = min(l.Last, l.First+lettersAtOnce-1)
-		next, err := p.send(ctx, &s, l)
+		sent, err := p.send(ctx, &s, letters)
 		if s.DefaultLetters && !s.Queue && (s.LetterTopic == "" || isFinal(err)) {
-			next, err = p.sendReferences(ctx, &s, l, next, err)
+			sent, err = p.sendReferences(ctx, &s, letters, sent, err)
 		}
 		if ctx.Err() != nil || p.life.Err() != nil {
 			return // the next leader does it
@@ -62,13 +55,12 @@ func (p *Partition) bury(ctx context.Context) {
 
 		if err != nil && !s.Queue && isFinal(err) {
 			p.log.Error("records that the group has given up on could not be written to its dead letter topic",
-				"event", "dead_letters_lost", "dead_letter_topic", s.LetterTopic, "first_offset", next, "last_offset", l.Last,
-				"error", err)
-			next, err = l.Last+1, nil
+				"event", "dead_letters_lost", "dead_letter_topic", s.LetterTopic, "first_offset", letters[sent].First,
+				"last_offset", letters[len(letters)-1].Last, "error", err)
+			sent, err = len(letters), nil
 		}
 
-		l.Last = next - 1
-		p.buried(l, &s, err)
+		p.buried(letters[:sent], &s, err)
 		if err != nil && !backoff.Sleep(p.life, lastPause) {
 			return
 		}
@@ -77,24 +69,39 @@ func (p *Partition) bury(ctx context.Context) {
 
 // sendReferences writes the letters that send has not written to queue.DefaultLetterTopic. It takes and returns the results
 // of send.
-func (p *Partition) sendReferences(ctx context.Context, s *Settings, l share.Letter, sent int64, refusal error) (int64, error) {
-	if refusal != nil {
+func (p *Partition) sendReferences(ctx context.Context, s *Settings, letters []share.Letter, sent int, refusal error) (int, error) {
+	if refusal == nil {
+		sent = 0 // the group has no topic of its own
+	} else {
 		p.log.Warn("the dead letter topic refuses records that the group has given up on; klamm share redrive can return them "+
 			"while their topic has them", "event", "dead_letters_refused", "dead_letter_topic", s.LetterTopic, "error", refusal)
-		l.First = sent
 	}
 
-	next, err := p.send(ctx, &Settings{LetterTopic: queue.DefaultLetterTopic}, l)
-	if next > l.First && s.LetterTopic == "" && !l.Rejected {
-		p.mu.Lock()
-		p.noteDropped(share.Dropped{Records: next - l.First, Last: next - 1})
-		p.mu.Unlock()
+	more, err := p.send(ctx, &Settings{LetterTopic: queue.DefaultLetterTopic}, letters[sent:])
+	if s.LetterTopic == "" {
+		p.noteExhausted(letters[sent : sent+more])
 	}
 
 	if code.Of(err) == code.UnknownTopicOrPartition { // no refusal: brokers may be down, so that it has too few for its replicas
 		err = errors.New("topic " + queue.DefaultLetterTopic + " could not be created")
 	}
-	return next, err
+	return sent + more, err
+}
+
+// noteExhausted counts the records of some letters as dropped, unless a member has rejected them.
+func (p *Partition) noteExhausted(letters []share.Letter) {
+	var dropped share.Dropped
+	for _, l := range letters {
+		if !l.Rejected {
+			dropped = share.Dropped{Records: dropped.Records + 1, Last: l.Last}
+		}
+	}
+
+	if dropped.Records > 0 {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.noteDropped(dropped)
+	}
 }
 
 // errUnpromoted says that the dead letter topic is a mirror's copy. Workers move to a cluster before its topics are
@@ -110,8 +117,8 @@ func isFinal(err error) bool {
 	return slices.Contains(refusals, code.Of(err))
 }
 
-// buried notes that the records of l need no dead letter any more. waits is why later ones have none yet, or nil.
-func (p *Partition) buried(l share.Letter, s *Settings, waits error) {
+// buried notes that some records need no dead letter any more. waits is why later ones have none yet, or nil.
+func (p *Partition) buried(letters []share.Letter, s *Settings, waits error) {
 	if waits != nil {
 		p.log.Warn("dead letters wait until their topic takes them", "event", "dead_letters_waiting",
 			"dead_letter_topic", cmp.Or(s.LetterTopic, queue.DefaultLetterTopic), "mirror", p.set.mirrorOf(s.LetterTopic),
@@ -125,7 +132,7 @@ func (p *Partition) buried(l share.Letter, s *Settings, waits error) {
 		p.letterErr = waits
 	}
 	if p.state != nil {
-		p.state.Buried(l)
+		p.state.Buried(letters...)
 		p.refresh(time.Now()) // an operator may have corrected the settings
 		p.changed()
 	}
@@ -135,32 +142,33 @@ func (s *Set) mirrorOf(topic string) string {
 	return mirroring.Name(s.latest().Config(metadata.TopicResource, topic))
 }
 
-// send writes dead letters, and tries again for a while. It returns the offset of the first that it has not written.
-func (p *Partition) send(ctx context.Context, s *Settings, l share.Letter) (next int64, err error) {
+// send writes dead letters, each of one record, and tries again for a while. It returns how many of them it has written.
+func (p *Partition) send(ctx context.Context, s *Settings, letters []share.Letter) (sent int, err error) {
 	switch {
 	case s.LetterTopic == "" && s.Queue:
-		return l.First, errors.New("the group of the queue has no errors.deadletterqueue.topic.name")
+		return 0, errors.New("the group of the queue has no errors.deadletterqueue.topic.name")
 	case s.LetterTopic == "":
-		return l.Last + 1, nil
+		return len(letters), nil
 	case p.set.mirrorOf(s.LetterTopic) != "":
-		return l.First, errUnpromoted
+		return 0, errUnpromoted
 	}
 
 	delays := backoff.New(firstPause, lastPause)
 	for attempt := 1; ; attempt++ {
 		topic, err := p.set.letterTopic(ctx, s.LetterTopic)
-		for err == nil && l.First <= l.Last {
-			if next, err = p.produce(ctx, topic, s, l); err != nil {
+		for err == nil && sent < len(letters) {
+			var more int
+			if more, err = p.produce(ctx, topic, s, letters[sent:]); err != nil {
 				break
 			}
 			if topic.Name != queue.DefaultLetterTopic {
-				p.set.metrics.letters.Add(float64(next - l.First))
+				p.set.metrics.letters.Add(float64(more))
 			}
-			l.First = next
+			sent += more
 		}
 
 		if err == nil || attempt == attempts || code.Of(err) == code.InvalidConfig || !backoff.Sleep(p.life, delays.Next()) {
-			return l.First, err
+			return sent, err
 		}
 	}
 }
@@ -221,41 +229,14 @@ func (s *Set) letterTopic(ctx context.Context, name string) (*metadata.Topic, er
 	return nil, code.UnknownTopicOrPartition
 }
 
-// produce writes as many dead letters as fit into a request, and returns the offset of the next one.
-func (p *Partition) produce(ctx context.Context, topic *metadata.Topic, s *Settings, l share.Letter) (next int64, err error) {
+// produce writes as many dead letters as fit into a request, and returns their number.
+func (p *Partition) produce(ctx context.Context, topic *metadata.Topic, s *Settings, letters []share.Letter) (int, error) {
 	b := record.NewBuilder(p.set.cfg.Codecs, record.BuilderOptions{LeaderEpoch: record.NoLeaderEpoch})
-	next = l.First
-	isDefault := topic.Name == queue.DefaultLetterTopic
-	if s.CopyLetters || isDefault {
-		err = p.copies(ctx, l, func(r *record.Record) bool {
-			for ; next < r.Offset; next++ {
-				p.letter(b, l, next, nil)
-			}
-			if isDefault {
-				timestamp := record.Header{Key: []byte(queue.HeaderTimestamp), Value: strconv.AppendInt(nil, r.Timestamp, 10)}
-				p.letter(b, l, next, nil, timestamp)
-				next++
-				return b.Size() < letterBytes
-			}
-
-			if b.Count() > 0 && b.Size()+len(r.Key)+len(r.Value)+len(r.Headers) > letterBytes {
-				return false
-			}
-			p.letter(b, l, next, r)
-			next++
-			return true
-		})
-
-		// A record that cannot be read must not hold up a group that has asked for no copy.
-		if err != nil && b.Count() == 0 && !isDefault {
-			return 0, err
-		}
+	if err := p.addLetters(ctx, b, topic.Name, s, letters); err != nil {
+		return 0, err
 	}
-	if b.Count() == 0 {
-		for ; next <= l.Last; next++ {
-			p.letter(b, l, next, nil)
-		}
-	}
+
+	count := b.Count()
 	batch, err := b.Finish()
 	if err != nil {
 		return 0, err
@@ -275,73 +256,5 @@ func (p *Partition) produce(ctx context.Context, topic *metadata.Topic, s *Setti
 	if e := code.Error(a.Responses[0].PartitionResponses[0].ErrorCode); e != code.None {
 		return 0, e
 	}
-	return next, nil
-}
-
-// copies calls f for the records that the log still has, until f returns false.
-func (p *Partition) copies(ctx context.Context, l share.Letter, f func(*record.Record) bool) error {
-	var read replica.ReadResult
-	defer read.Data.Release()
-	q := replica.ReadQuery{Offset: l.First, MaxBytes: 1 << 20, MinOne: true, LeaderEpoch: -1, FetchedEpoch: -1}
-	if err := p.replica.ReadWhenLoaded(ctx, &q, &read); errors.Is(err, code.OffsetOutOfRange) {
-		return nil // deleted in the meantime
-	} else if err != nil {
-		return err
-	}
-	limit := record.OutputLimit(p.replica.Log().Options().MaxMessageBytes)
-	for rest := read.Data.Bytes(); len(rest) > 0; {
-		b, next, err := record.Next(rest)
-		if err != nil {
-			return err
-		}
-		rest = next
-		if b.BaseOffset() > l.Last {
-			return nil
-		}
-		more := true
-		err = b.Each(p.set.cfg.Codecs, limit, func(r record.Record) error {
-			if more && r.Offset >= l.First && r.Offset <= l.Last {
-				more = f(&r)
-			}
-			return nil
-		})
-		if err != nil || !more {
-			return err
-		}
-	}
-	return nil
-}
-
-// letter adds one dead letter. r is the record, or nil if it is not copied.
-func (p *Partition) letter(b *record.Builder, l share.Letter, offset int64, r *record.Record, headers ...record.Header) {
-	message := "Offset delivery count exceeded the threshold."
-	if l.Rejected {
-		message = "Offset rejected by client."
-	}
-	number := func(n int64) string { return strconv.FormatInt(n, 10) }
-	if r != nil {
-		for it := r.Headers.Iter(); ; {
-			h, ok := it.Next()
-			if !ok {
-				break
-			}
-			if !strings.HasPrefix(string(h.Key), headerPrefix) {
-				headers = append(headers, h)
-			}
-		}
-	}
-	for _, h := range [][2]string{
-		{"topic", p.replica.Topic()}, {"partition", number(int64(p.key.Index))}, {"offset", number(offset)}, {"group", p.key.Group},
-		{"delivery.count", number(int64(l.Deliveries))}, {"message", message},
-	} {
-		headers = append(headers, record.Header{Key: []byte(headerPrefix + h[0]), Value: []byte(h[1])})
-	}
-	if l.Reason != "" {
-		headers = append(headers, record.Header{Key: []byte(queue.HeaderReason), Value: []byte(l.Reason)})
-	}
-	if r == nil {
-		b.Append(p.set.cfg.Clock.Now().UnixMilli(), nil, nil, headers...)
-		return
-	}
-	b.Append(p.set.cfg.Clock.Now().UnixMilli(), r.Key, r.Value, headers...)
+	return count, nil
 }

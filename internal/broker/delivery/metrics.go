@@ -9,6 +9,7 @@ import (
 // metrics count what share groups do on this broker.
 type metrics struct {
 	delivered, redelivered, letters prometheus.Counter
+	expiredJobs                     prometheus.Counter
 	dropped, expired                prometheus.Counter
 	acks                            [share.Renew + 1]prometheus.Counter // by type
 }
@@ -23,6 +24,7 @@ func newMetrics(s *Set, r prometheus.Registerer) *metrics {
 		letters:     counter("klamm_share_dead_letters_total", "Records that were written to dead letter topics."),
 		dropped:     counter("klamm_share_records_dropped_total", "Records that were delivered too often, and have no dead letter."),
 		expired:     counter("klamm_share_locks_expired_total", "Jobs of queues that lost their lock while their worker lived."),
+		expiredJobs: counter("klamm_share_jobs_expired_total", "Jobs of queues that are dead because their time to live has ended."),
 	}
 	acks := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "klamm_share_acknowledgements_total", Help: "Records that members of share groups acknowledged, by type."}, []string{"type"})
 	for t, name := range map[int]string{share.Gap: "gap", share.Accept: "accept", share.Release: "release", share.Reject: "reject", share.Renew: "renew"} {
@@ -37,7 +39,7 @@ func newMetrics(s *Set, r prometheus.Registerer) *metrics {
 		return float64(len(s.partitions))
 	}))
 	r.MustRegister(
-		m.dropped, m.expired,
+		m.dropped, m.expired, m.expiredJobs,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "klamm_share_records_waiting", Help: "Records that wait for their delay, their key's turn or a member.",
 		}, func() float64 { records, _ := s.waiting(); return float64(records) }),

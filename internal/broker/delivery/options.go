@@ -36,6 +36,8 @@ type Settings struct {
 	QueueTopic string
 	// Paused says that the queue delivers no jobs.
 	Paused bool
+	// TTL is the queue's queue.KeyTTL.
+	TTL int64
 }
 
 // The values of share.auto.offset.reset, except for durations.
@@ -87,6 +89,7 @@ func (s *Set) Settings(group string) Settings {
 		o.MaxRun = queue.MaxRun(l.Resource)
 		o.Paused = queue.IsPaused(l.Resource)
 		o.Notes = true
+		o.TTL = s.cfg.Keys.Int64(config.Topic, queue.KeyTTL, config.Layers{Resource: s.image.Config(metadata.TopicResource, group)})
 	}
 	if back, ok := strings.CutPrefix(o.Reset, "by_duration:"); ok {
 		o.Back, _ = parseDuration(back) // checked when it was set

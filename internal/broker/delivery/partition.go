@@ -39,6 +39,7 @@ type Partition struct {
 	settings   Settings
 	letterErr  error   // why the dead letters wait, or nil
 	erased     []int64 // sorted offsets; replaced, and never changed
+	live       liveRange
 }
 
 // Event is what wakes a Watch.

@@ -19,6 +19,7 @@ type Records struct {
 	read   replica.ReadResult
 	span   share.Read
 	places []place
+	expiry expiry // only for a queue
 }
 
 // place is where a batch is within the bytes that were read.
@@ -68,6 +69,7 @@ func (p *Partition) Read(now time.Time, max int, out *Records) error {
 	offset, ok := p.state.Next(now, &p.settings.Options)
 	ok = ok && p.mayDeliver()
 	settings, erased := p.settings, p.erased
+	live := p.live
 	p.mu.Unlock()
 	if !ok {
 		return nil
@@ -82,6 +84,9 @@ func (p *Partition) Read(now time.Time, max int, out *Records) error {
 	} else if err != nil {
 		return err
 	}
+
+	// The time is taken after the read, which may have waited for the disk.
+	out.expiry = newExpiry(live, &settings, offset, p.set.cfg.Clock.Now().UnixMilli())
 	return out.index(p.replica.Log(), offset, &settings, erased, p.set.cfg.Codecs)
 }
 
@@ -90,6 +95,7 @@ func (r *Records) index(l *commitlog.Log, offset int64, s *Settings, erased []in
 	data := r.read.Data.Bytes()
 	r.span.First, r.span.Last = offset, offset-1
 	aborted := r.read.Aborted
+	limit := record.OutputLimit(l.Options().MaxMessageBytes)
 	for rest := data; len(rest) > 0; {
 		b, next, err := record.Next(rest)
 		if err != nil {
@@ -107,9 +113,15 @@ func (r *Records) index(l *commitlog.Log, offset int64, s *Settings, erased []in
 		if b.Count() == 0 || b.IsTransactional() && isAborted(aborted, b) {
 			continue
 		}
-		r.span.Batches = appendWithout(r.span.Batches, span, erased)
+
+		var expired []int64
+		if s.Queue {
+			expired = r.expiry.find(b, codecs, limit)
+		}
+		r.span.Batches = appendExpiring(r.span.Batches, span, expired, erased)
+
 		if s.Ordered {
-			err := b.Each(codecs, record.OutputLimit(l.Options().MaxMessageBytes), func(rec record.Record) error {
+			err := b.Each(codecs, limit, func(rec record.Record) error {
 				r.span.Keys = append(r.span.Keys, share.Key{Offset: rec.Offset, Hash: hash(rec.Key)})
 				return nil
 			})
@@ -160,6 +172,10 @@ func (p *Partition) Acquire(now time.Time, w *share.Want, r *Records) ([]share.A
 		if r.span.Last >= r.span.First && p.mayDeliver() {
 			got = state.Acquire(now, &p.settings.Options, w, &r.span)
 			isQueue = p.settings.Queue
+			p.live = r.expiry.live
+			if expired := state.TakeExpired(); expired > 0 {
+				p.set.metrics.expiredJobs.Add(float64(expired))
+			}
 			p.changed()
 		}
 	})

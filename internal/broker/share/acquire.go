@@ -29,8 +29,12 @@ type Read struct {
 	Keys []Key
 }
 
-// Span is the offsets of one batch.
-type Span struct{ First, Last int64 }
+// Span is the offsets of one batch, or of a part of one.
+type Span struct {
+	First, Last int64
+	// Expired says that they are jobs of a queue whose time to live has ended. No member gets them.
+	Expired bool
+}
 
 // Key is what the key of a record hashes to; 0 means that it has none.
 type Key struct {
@@ -109,6 +113,13 @@ func (a *acquisition) batches(read *Read) {
 			continue
 		}
 		a.skip(b.First - 1)
+		if b.Expired {
+			if !a.passExpired(b.Last) {
+				return
+			}
+			continue
+		}
+
 		a.fresh = true
 		if !a.batch(b.Last) {
 			return

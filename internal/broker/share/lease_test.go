@@ -16,7 +16,7 @@ func TestAJobThatEndsItsWorkersTakesNoOtherWithIt(t *testing.T) {
 
 		for p.Start() < jobs {
 			next, _ := p.Next(now, &o)
-			read := Read{First: next, Last: jobs - 1, Batches: []Span{{0, jobs - 1}}}
+			read := Read{First: next, Last: jobs - 1, Batches: []Span{{First: 0, Last: jobs - 1}}}
 			got := p.Acquire(now, &o, &Want{Member: "m", Records: 10, Exact: true, Leased: true}, &read)
 
 			var acks Acks

@@ -57,6 +57,9 @@ func (a *acquisition) ordered(read *Read) {
 		}
 		a.skip(b.First - 1)
 		a.extend(min(b.Last, last), run{})
+		if b.Expired {
+			a.expire(a.at, min(b.Last, last))
+		}
 		for ; a.at <= min(b.Last, last); a.at++ {
 			if _, known := a.keys[a.at]; !known {
 				a.keys[a.at] = 0

@@ -72,6 +72,7 @@ type Partition struct {
 	wide bool
 
 	dropped  Dropped          // since the last TakeDropped
+	expired  int64            // since the last TakeExpired
 	finished Finished         // since the last TakeFinished
 	lapsed   map[string]int64 // since the last TakeLapsed
 	overdue  bool             // a run may be overdue

@@ -29,7 +29,7 @@ func (g *group) get(w Want) (s string) {
 	}
 	read := Read{First: offset, Last: g.log - 1}
 	for at := offset / 10 * 10; at < g.log; at += 10 {
-		read.Batches = append(read.Batches, Span{at, at + 9})
+		read.Batches = append(read.Batches, Span{First: at, Last: at + 9})
 	}
 	for _, a := range g.Acquire(g.now, &g.o, &w, &read) {
 		s += fmt.Sprintf("%d-%d(%d) ", a.First, a.Last, a.Deliveries)
@@ -85,7 +85,7 @@ func TestABadRecordIsFoundBeforeTheGroupGivesUp(t *testing.T) {
 		if !ok || offset == g.log {
 			break
 		}
-		read := Read{First: offset, Last: 99, Batches: []Span{{0, 99}}}
+		read := Read{First: offset, Last: 99, Batches: []Span{{First: 0, Last: 99}}}
 		for _, a := range g.Acquire(g.now, &g.o, &Want{Member: "a", Records: 500}, &read) {
 			answer := int8(Accept)
 			if a.First <= bad && bad <= a.Last {
@@ -157,7 +157,7 @@ func TestRejectedRecordsAreDoneOnceTheyAreDeadLetters(t *testing.T) {
 func TestKeysAreDeliveredInOrderToOneMemberAtATime(t *testing.T) {
 	g := newGroup(t)
 	g.o.Ordered = true
-	read := Read{First: 0, Last: 9, Batches: []Span{{0, 9}}}
+	read := Read{First: 0, Last: 9, Batches: []Span{{First: 0, Last: 9}}}
 	for at := range int64(10) {
 		read.Keys = append(read.Keys, Key{at, uint64(at % 3)}) // 0, 3, 6 and 9 have no key
 	}

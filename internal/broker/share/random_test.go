@@ -133,7 +133,7 @@ func (d *driver) produce() {
 		if d.rand.IntN(4) == 0 {
 			d.end += int64(1 + d.rand.IntN(3))
 		}
-		b := Span{d.end, d.end + int64(d.rand.IntN(8))}
+		b := Span{First: d.end, Last: d.end + int64(d.rand.IntN(8))}
 		d.log = append(d.log, b)
 		for at := b.First; at <= b.Last; at++ {
 			d.model[at] = &entry{answer: -1}

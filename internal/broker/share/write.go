@@ -159,14 +159,33 @@ func (p *Partition) Dead() (l Letter, ok bool) {
 	return l, false
 }
 
-// Buried tells that the records of a Letter are on the dead letter topic, or that this has failed for good.
-func (p *Partition) Buried(l Letter) {
-	runs := p.between(l.First, l.Last)
-	for i := range runs {
-		if r := &runs[i]; r.state == Archiving {
-			r.state, r.phase = Archived, queued
-			r.reason = ""
+// Letters returns a Letter for each of the first records that belong on the dead letter topic, up to some number.
+func (p *Partition) Letters(most int) (letters []Letter) {
+	for i := 0; i < len(p.runs) && len(letters) < most; i++ {
+		r := &p.runs[i]
+		if r.state != Archiving || r.phase != stored {
+			continue
+		}
+
+		for at := r.first; at <= r.last && len(letters) < most; at++ {
+			letters = append(letters, Letter{at, at, r.deliveries, r.rejected, r.reason})
 		}
 	}
+
+	return letters
+}
+
+// Buried tells that the records of some letters are on the dead letter topic, or that this has failed for good.
+func (p *Partition) Buried(letters ...Letter) {
+	for _, l := range letters {
+		runs := p.between(l.First, l.Last)
+		for i := range runs {
+			if r := &runs[i]; r.state == Archiving {
+				r.state, r.phase = Archived, queued
+				r.reason = ""
+			}
+		}
+	}
+
 	p.settle()
 }

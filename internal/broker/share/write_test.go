@@ -8,7 +8,7 @@ import (
 func TestTheCountOfFinishedRecordsDoesNotWrapInALargeGap(t *testing.T) {
 	g := newGroup(t)
 	const afterGap = 3 << 30
-	read := &Read{First: 0, Last: afterGap, Batches: []Span{{0, 0}, {afterGap, afterGap}}}
+	read := &Read{First: 0, Last: afterGap, Batches: []Span{{}, {First: afterGap, Last: afterGap}}}
 	g.Acquire(g.now, &g.o, &Want{Member: "a", Records: 10}, read)
 	g.written = -1 // so that there is something to write
 

@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/client/queues"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/protocol/dedup"
 	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
@@ -41,6 +42,8 @@ func specFlags(a *app.App, c *cobra.Command, dry *bool) func() (queues.Spec, err
 	}
 	durations["max-run"] = app.DurationOrZeroFlag(c, "max-run",
 		"how long a living worker keeps a job; 0 ends each lock on time (at first 30m)")
+	durations["ttl"] = app.DurationOrZeroFlag(c, "ttl", "how long a job may wait before it is dead (at first 0, for ever)")
+	durations["dedup"] = app.DurationOrZeroFlag(c, "dedup", "for how long a job's id is accepted only once (at first 0, off)")
 
 	return func() (queues.Spec, error) {
 		spec := queues.Spec{Partitions: *partitions, Topic: map[string]string{}, Group: map[string]string{}, DryRun: *dry}
@@ -76,6 +79,8 @@ func specFlags(a *app.App, c *cobra.Command, dry *bool) func() (queues.Spec, err
 		setMillis(spec.Group, queues.KeyLock, "lock")
 		setMillis(spec.Group, queue.KeyMaxRun, "max-run")
 		setMillis(spec.Topic, queue.KeyKeepFinished, "keep-finished")
+		setMillis(spec.Topic, queue.KeyTTL, "ttl")
+		setMillis(spec.Topic, dedup.KeyWindow, "dedup")
 		return spec, nil
 	}
 }
@@ -85,7 +90,8 @@ func create(a *app.App) *cobra.Command {
 		Use: "create NAME", Short: "Create a job queue", Args: app.Exactly("NAME"),
 		Long: `Create a job queue: the topics NAME, NAME.later and dlq.NAME, and the settings of the share group NAME.
 Any Kafka client can use them. If a queue lacks one of these parts, the command adds it.`,
-		Example: "  klamm queue create emails\n  klamm queue create payments --attempts 10 --retry-delay 30s --ordered",
+		Example: "  klamm queue create emails\n  klamm queue create payments --attempts 10 --retry-delay 30s --ordered\n" +
+			"  klamm queue create resets --ttl 15m --dedup 1h",
 	}
 	readSpec := specFlags(a, c, app.DryRunFlag(c))
 	replicas := c.Flags().Int16P("replicas", "r", 0, "replication factor of its topics (default: the brokers')")

@@ -3,6 +3,7 @@ package queue
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/queues"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
 func dead(a *app.App) *cobra.Command {
@@ -32,7 +34,9 @@ func dead(a *app.App) *cobra.Command {
 		}
 
 		return app.PrintFound(a, form, app.List[queues.DeadJob]{Items: jobs, Columns: []app.Column[queues.DeadJob]{
-			{Name: "id"},
+			{Name: "place"},
+			{Name: "id", Wide: !hasOwnIDs(jobs)},
+			{Name: "sent_at", Wide: true, Text: func(j queues.DeadJob) string { return humanize.Time(j.SentAt) }},
 			{Name: "died_at", Text: func(j queues.DeadJob) string { return humanize.Time(j.DiedAt) }},
 			{Name: "attempts"},
 			{Name: "reason"},
@@ -44,11 +48,19 @@ func dead(a *app.App) *cobra.Command {
 	return c
 }
 
+// hasOwnIDs reports whether a sender has named one of the jobs. Other ids are long, and say little more than the place.
+func hasOwnIDs(jobs []queues.DeadJob) bool {
+	return slices.ContainsFunc(jobs, func(job queues.DeadJob) bool {
+		_, isOrigin := queue.ParseOrigin(job.ID)
+		return !isOrigin
+	})
+}
+
 func retry(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "retry NAME [ID...]", Short: "Move dead jobs back into their queue", Args: app.AtLeast("NAME"),
-		Long: `Move dead jobs to the end of their queue, where each has all its attempts again, and a new id.
-Without ids, it moves all of them. klamm queue dead shows the ids.`,
+		Long: `Move dead jobs to the end of their queue, where each keeps its id, and has all its attempts and its time to live again.
+Name each by its id or its place, as klamm queue dead shows them. Without any, it moves all of them.`,
 		Example:           "  klamm queue retry emails --dry-run\n  klamm queue retry emails 0:17 0:42",
 		ValidArgsFunction: app.CompleteOnce(completeQueues(a)),
 	}
@@ -77,7 +89,7 @@ Without ids, it moves all of them. klamm queue dead shows the ids.`,
 func discard(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "discard NAME [ID...]", Short: "Delete dead jobs of a queue", Args: app.AtLeast("NAME"),
-		Long: "Delete the dead jobs with some ids, or with --all every one. klamm queue dead shows the ids.",
+		Long: "Delete the dead jobs with some ids or places, as klamm queue dead shows them, or with --all every one.",
 		Example: "  klamm queue discard emails 0:17 0:42        # asks for confirmation\n" +
 			"  klamm queue discard emails --all -y",
 		ValidArgsFunction: app.CompleteOnce(completeQueues(a)),

@@ -79,9 +79,11 @@ func printPage(w io.Writer, d queues.Description) {
 		order = "by key"
 	}
 
-	maxRun := "off: the lock is fixed"
-	if d.MaxRunMs > 0 {
-		maxRun = millis(d.MaxRunMs)
+	millisOr := func(n int64, off string) string {
+		if n == 0 {
+			return off
+		}
+		return millis(n)
 	}
 
 	state := humanize.Count(d.Workers, "worker")
@@ -95,7 +97,9 @@ func printPage(w io.Writer, d queues.Description) {
 		{"retry delay", fmt.Sprintf("%s, doubling up to %s", millis(d.RetryDelayMs), millis(d.MaxRetryDelayMs))},
 		{"retries last", "about " + humanize.Duration(d.RetrySpan())},
 		{"lock", millis(d.LockMs)},
-		{"max run", maxRun},
+		{"max run", millisOr(d.MaxRunMs, "off: the lock is fixed")},
+		{"time to live", millisOr(d.TTLMs, "off")},
+		{"deduplication", millisOr(d.DedupMs, "off")},
 		{"order", order},
 		{"keep finished", millis(d.KeepFinishedMs)},
 		{"partitions", fmt.Sprint(d.Partitions)},

@@ -26,6 +26,7 @@ import (
 	"github.com/klamm/klamm/internal/client/queues"
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/kafka/identity"
 	"github.com/klamm/klamm/internal/kafka/sharemember"
 	"github.com/klamm/klamm/internal/process/child"
 )
@@ -45,8 +46,8 @@ func work(a *app.App) *cobra.Command {
 Exit code 0 finishes the job, 65 makes it dead at once, and any other has it tried again later.
 A dead job keeps the exit code and the last line of errors as its reason.
 
-The command gets KLAMM_JOB_QUEUE, KLAMM_JOB_ID, KLAMM_JOB_ATTEMPT and KLAMM_JOB_KEY, and a header such as
-trace-id as KLAMM_JOB_HEADER_TRACE_ID. A job can run twice after a crash.
+The command gets KLAMM_JOB_QUEUE, KLAMM_JOB_ID, KLAMM_JOB_ATTEMPT, KLAMM_JOB_SENT_AT and KLAMM_JOB_KEY, and a header
+such as trace-id as KLAMM_JOB_HEADER_TRACE_ID. A job can run twice after a crash, and then has the same id.
 Ctrl-C takes no more jobs, and waits for those that run.`,
 		Example: `  klamm queue work emails -- ./send-email
   klamm queue work images --parallel 8 --job-timeout 10m -- sh -c 'read -r file; convert "$file" "$file.png"'`,
@@ -250,10 +251,12 @@ func (h *handler) environment(job *kgo.Record) []string {
 	isHeader := func(variable string) bool { return strings.HasPrefix(variable, headerPrefix) }
 	inherited := slices.DeleteFunc(slices.Clone(h.app.Environ), isHeader)
 
+	who := identity.Of(job)
 	return slices.Concat(inherited, headers, []string{
 		"KLAMM_JOB_OMITTED_HEADERS=" + strconv.Itoa(len(omitted)),
 		"KLAMM_JOB_QUEUE=" + job.Topic,
-		"KLAMM_JOB_ID=" + queues.JobID(job),
+		"KLAMM_JOB_ID=" + who.ID,
+		"KLAMM_JOB_SENT_AT=" + strconv.FormatInt(who.Origin.Time, 10),
 		"KLAMM_JOB_ATTEMPT=" + strconv.Itoa(sharemember.Deliveries(job)),
 		"KLAMM_JOB_KEY=" + string(key),
 	})

@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/shares"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/protocol/dedup"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/queue"
 )
@@ -32,8 +33,12 @@ const (
 	KeyDeadTopic     = "errors.deadletterqueue.topic.name"
 )
 
-// KeyMaxBytes is the key of a queue's topic that its delay topic shares, because jobs pass through both.
+// KeyMaxBytes limits the size of a queue's jobs.
 const KeyMaxBytes = "max.message.bytes"
+
+// KeyTimestampType says whose clock dates a queue's jobs. A new queue has the brokers' time, because ids and expiry rest on the
+// timestamp, and a producer may give the same or a long past one to many records.
+const KeyTimestampType = "message.timestamp.type"
 
 const (
 	keyTakesLetters = "errors.deadletterqueue.group.enable"
@@ -90,14 +95,29 @@ func Parts(name, deadTopic string, spec Spec) []Part {
 		return Part{Topic: topic, Key: key, Partitions: partitions, Configs: configs}
 	}
 
+	own := map[string]string{KeyTimestampType: "LogAppendTime"}
+	maps.Copy(own, spec.Topic)
+
 	dead := queue.KeepAll()
 	dead[KeyMaxBytes] = strconv.Itoa(letterBytes)
 
 	return []Part{
-		part(name, queue.KeyEnable, "true", cmp.Or(spec.Partitions, -1), spec.Topic),
+		part(name, queue.KeyEnable, "true", cmp.Or(spec.Partitions, -1), own),
 		part(deadTopic, keyTakesLetters, "true", 1, dead),
-		part(DelayTopic(name), delay.KeyTarget, name, -1, nil),
+		part(DelayTopic(name), delay.KeyTarget, name, -1, spec.delayConfigs()),
 	}
+}
+
+// delayConfigs returns the configs of the queue's topic that its delay topic shares, because jobs are sent to either.
+func (s Spec) delayConfigs() map[string]string {
+	configs := map[string]string{}
+	for _, key := range []string{KeyMaxBytes, dedup.KeyWindow, dedup.KeyMaxIDs} {
+		if value, ok := s.Topic[key]; ok {
+			configs[key] = value
+		}
+	}
+
+	return configs
 }
 
 // creation is one call of Create.
@@ -395,10 +415,7 @@ func (s Spec) setConfigs(ctx context.Context, cl *client.Client, name string) er
 	}
 
 	for _, kind := range slices.Sorted(maps.Keys(configs)) {
-		var changes []settings.Change
-		for key, value := range configs[kind] {
-			changes = append(changes, settings.Change{Key: key, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
-		}
+		changes := changesOf(configs[kind])
 		if len(changes) == 0 {
 			continue
 		}
@@ -408,13 +425,13 @@ func (s Spec) setConfigs(ctx context.Context, cl *client.Client, name string) er
 		}
 	}
 
-	return s.setDelayLimit(ctx, cl, name)
+	return s.setDelayConfigs(ctx, cl, name)
 }
 
-// setDelayLimit passes a new KeyMaxBytes on to the delay topic. Brokers do that only when they create it.
-func (s Spec) setDelayLimit(ctx context.Context, cl *client.Client, name string) error {
-	limit, ok := s.Topic[KeyMaxBytes]
-	if !ok {
+// setDelayConfigs passes changes on to the delay topic.
+func (s Spec) setDelayConfigs(ctx context.Context, cl *client.Client, name string) error {
+	changes := changesOf(s.delayConfigs())
+	if len(changes) == 0 {
 		return nil
 	}
 
@@ -426,11 +443,18 @@ func (s Spec) setDelayLimit(ctx context.Context, cl *client.Client, name string)
 		return nil
 	}
 
-	changes := []settings.Change{{Key: KeyMaxBytes, Op: kmsg.IncrementalAlterConfigOpSet, Value: &limit}}
 	outcome := settings.Alter(ctx, cl, kmsg.ConfigResourceTypeTopic, []string{topic}, changes, s.DryRun)[0]
 	if outcome.Err != nil {
 		return outcome.Failure("could not configure topic %s of queue %s", topic, name)
 	}
 
 	return nil
+}
+
+func changesOf(configs map[string]string) (changes []settings.Change) {
+	for key, value := range configs {
+		changes = append(changes, settings.Change{Key: key, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
+	}
+
+	return changes
 }

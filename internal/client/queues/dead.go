@@ -29,9 +29,12 @@ const previewBytes = 200
 
 // DeadJob describes a job that its queue has given up on.
 type DeadJob struct {
-	// ID is the JobID that the job had.
+	// ID is the job's JobID. Jobs share it only if their senders have given them the same.
 	ID string `json:"id"`
-	// DiedAt is in ms since 1970.
+	// Place is the PARTITION:OFFSET at which the job has died.
+	Place string `json:"place"`
+	// SentAt and DiedAt are in ms since 1970.
+	SentAt   int64 `json:"sent_at"`
 	DiedAt   int64 `json:"died_at"`
 	Attempts int   `json:"attempts"`
 	// Reason is what its last worker has said, or else what the broker knows.
@@ -80,8 +83,11 @@ func ListDead(ctx context.Context, cl *client.Client, name string, limit int) (j
 func deadJobOf(letter *kgo.Record) DeadJob {
 	preview := func(b []byte) string { return strings.ToValidUTF8(string(b[:min(len(b), previewBytes)]), "\uFFFD") }
 
+	who := shares.JobOf(letter)
 	job := DeadJob{
-		ID:     letterID(letter),
+		ID:     who.ID,
+		Place:  placeOf(letter),
+		SentAt: who.Origin.Time,
 		DiedAt: letter.Timestamp.UnixMilli(),
 		Reason: shares.LetterHeader(letter, "message"),
 		Key:    preview(letter.Key),
@@ -99,8 +105,8 @@ func deadJobOf(letter *kgo.Record) DeadJob {
 	return job
 }
 
-// letterID returns the JobID of a dead letter's job.
-func letterID(letter *kgo.Record) string {
+// placeOf returns the DeadJob.Place of a dead letter.
+func placeOf(letter *kgo.Record) string {
 	return shares.LetterHeader(letter, "partition") + ":" + shares.LetterHeader(letter, "offset")
 }
 

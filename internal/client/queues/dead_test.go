@@ -54,7 +54,7 @@ func (f fixture) dead() []queues.DeadJob {
 	jobs, _, err := queues.ListDead(f.Context(), f.cl, "q", 0)
 	f.must(nil, err)
 
-	slices.SortFunc(jobs, func(x, y queues.DeadJob) int { return strings.Compare(x.ID, y.ID) })
+	slices.SortFunc(jobs, func(x, y queues.DeadJob) int { return strings.Compare(x.Place, y.Place) })
 	return jobs
 }
 
@@ -77,7 +77,7 @@ func ids(list ...string) queues.SettleOptions { return queues.SettleOptions{IDs:
 func TestSomeDeadJobsAreRetriedOrDiscardedAndTheOthersStayAsTheyWere(t *testing.T) {
 	f := withDeadJobs(t, 5)
 	before := f.dead()
-	if job := before[3]; job.ID != "0:3" || job.Reason != "no 3" || job.Attempts != 1 || job.Value != "3" {
+	if job := before[3]; job.Place != "0:3" || job.Reason != "no 3" || job.Attempts != 1 || job.Value != "3" {
 		t.Errorf("got %+v", job)
 	}
 
@@ -91,7 +91,7 @@ func TestSomeDeadJobsAreRetriedOrDiscardedAndTheOthersStayAsTheyWere(t *testing.
 	if got, want := f.dead(), []queues.DeadJob{before[0], before[2], before[4]}; !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	if jobs := f.retried(5); len(jobs) != 1 || string(jobs[0].Value) != "3" || len(jobs[0].Headers) > 0 {
+	if jobs := f.retried(5); len(jobs) != 1 || string(jobs[0].Value) != "3" || queues.JobID(jobs[0]) != before[3].ID {
 		t.Errorf("got %+v", jobs)
 	}
 	f.await("1 waiting 0 delayed 0 running 3 dead")

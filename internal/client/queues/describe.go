@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/shares"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/protocol/dedup"
 	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
@@ -56,6 +57,10 @@ type Description struct {
 	Ordered         bool  `json:"ordered"`
 	// MaxRunMs is how long a living worker keeps a job, or 0 if the lock is fixed.
 	MaxRunMs int64 `json:"max_run_ms"`
+	// TTLMs is the time to live of jobs that have none of their own, and DedupMs how long an id is accepted only once.
+	// 0 turns each off.
+	TTLMs   int64 `json:"ttl_ms"`
+	DedupMs int64 `json:"dedup_ms"`
 
 	// Problems say what holds jobs up, and why numbers are unknown.
 	Problems []string `json:"problems"`
@@ -124,6 +129,8 @@ func (d *Description) readSettings(ctx context.Context, cl *client.Client) error
 		return err
 	}
 	d.KeepFinishedMs, _ = configs.Int(queue.KeyKeepFinished)
+	d.TTLMs, _ = configs.Int(queue.KeyTTL)
+	d.DedupMs, _ = configs.Int(dedup.KeyWindow)
 
 	group := groupConfigs(ctx, cl, d.Queue)
 	if group.Err != nil {

@@ -28,7 +28,7 @@ const (
 
 // SettleOptions configure Retry and Discard.
 type SettleOptions struct {
-	// IDs selects dead jobs by DeadJob.ID. For Retry, none means all.
+	// IDs selects dead jobs, each by DeadJob.ID or DeadJob.Place. For Retry, none means all.
 	IDs []string
 	// All makes Discard delete all dead jobs. It needs this or IDs, because a list that is empty by mistake must delete nothing.
 	All bool
@@ -103,7 +103,7 @@ type settlement struct {
 	retries bool
 
 	result  shares.Redriven
-	refused map[string]error // why the queue has refused jobs, by their ids
+	refused map[string]error // why the queue has refused jobs, by their places
 	// unavailable says that no transaction could begin, and that no earlier call has left any work.
 	unavailable bool
 }
@@ -194,48 +194,30 @@ func isTooLarge(err error) bool {
 	return errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge)
 }
 
-// find counts the selected letters, and cuts each span after the last of them. It fails if an id selects none.
+// find counts the selected letters, and cuts each span after the last of them. It fails if an id selects none, or is ambiguous.
 func (s *settlement) find(ctx context.Context, spans []records.Span,
 	ids []string) (_ []records.Span, found int64, err error) {
-	isSelected := selection(ids)
-	seen := map[string]bool{}
+	selected := newSelection(ids)
 	ends := map[int32]int64{}
 
 	err = records.Read(ctx, s.cl, spans, records.ReadOptions{Committed: true}, func(letter *kgo.Record) error {
-		if isSelected(letter) && s.letters.isOwn(letter) {
+		if s.letters.isOwn(letter) && selected.has(letter) {
 			found++
 			ends[letter.Partition] = letter.Offset + 1
-			if len(ids) > 0 {
-				seen[letterID(letter)] = true
-			}
 		}
 		return nil
 	})
 	if err != nil {
 		return nil, 0, err
 	}
-
-	if missing := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return seen[id] }); len(missing) > 0 {
-		return nil, 0, &failure.Error{
-			Code: failure.CodeNotFound,
-			What: fmt.Sprintf("queue %s has no dead job %s", s.letters.queue, humanize.Some(missing, 3, "and others")),
-			Try:  "klamm queue dead " + humanize.Quote(s.letters.queue),
-		}
+	if err := selected.check(s.letters.queue); err != nil {
+		return nil, 0, err
 	}
 
 	for i := range spans {
 		spans[i].End = max(ends[spans[i].Partition], spans[i].Start)
 	}
 	return spans, found, nil
-}
-
-func selection(ids []string) func(letter *kgo.Record) bool {
-	wanted := map[string]bool{}
-	for _, id := range ids {
-		wanted[id] = true
-	}
-
-	return func(letter *kgo.Record) bool { return len(ids) == 0 || wanted[letterID(letter)] }
 }
 
 // pass settles the selected letters that exist when it begins.
@@ -246,17 +228,18 @@ func (s *settlement) pass(ctx context.Context, ids []string, opts ...kgo.Opt) er
 	}
 	defer settler.close()
 
-	if len(ids) > 0 {
-		if spans, _, err = s.find(ctx, spans, ids); err != nil {
-			return err
-		}
-	} else if s.o.Extent != nil {
+	if s.o.Extent != nil {
 		for i, span := range spans {
 			spans[i].End = max(min(span.End, s.o.Extent[span.Partition]), span.Start)
 		}
 	}
+	if len(ids) > 0 {
+		if spans, _, err = s.find(ctx, spans, ids); err != nil {
+			return err
+		}
+	}
 
-	isSelected := selection(ids)
+	selected := newSelection(ids)
 	var step settleStep
 	bytes := int64(0)
 
@@ -265,7 +248,7 @@ func (s *settlement) pass(ctx context.Context, ids []string, opts ...kgo.Opt) er
 		case !s.letters.isOwn(letter):
 			return fmt.Errorf("offset %d of partition %d of topic %s is not a dead letter of %s, and would be deleted; "+
 				"klamm share redrive deletes nothing", letter.Offset, letter.Partition, letter.Topic, s.letters.queue)
-		case !isSelected(letter):
+		case !selected.has(letter):
 			step.keep = append(step.keep, letter)
 		case s.retries:
 			step.retry = append(step.retry, letter)
@@ -312,7 +295,7 @@ func (s *settlement) commit(ctx context.Context, settler *settler, step settleSt
 	}
 
 	for letter, reason := range refused {
-		s.refused[letterID(letter)] = reason
+		s.refused[placeOf(letter)] = reason
 	}
 	written := int64(len(step.retry) - len(refused))
 	s.result.Written += written

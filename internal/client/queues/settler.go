@@ -111,7 +111,7 @@ func (s *settler) commit(ctx context.Context, step settleStep) (refused map[*kgo
 			Partition: int32(partition),
 			Key:       letter.Key,
 			Value:     letter.Value,
-			Headers:   shares.JobHeaders(letter),
+			Headers:   shares.JobHeaders(letter, s.letters.queue),
 			Timestamp: time.Now(),
 		}
 	})

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"strings"
 	"sync"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/kafka/identity"
 	"github.com/klamm/klamm/internal/kafka/sharemember"
 )
 
@@ -56,8 +56,8 @@ type Tally struct {
 	Lost int64
 }
 
-// JobID returns what identifies a job in its queue, through all its attempts.
-func JobID(job *kgo.Record) string { return fmt.Sprintf("%d:%d", job.Partition, job.Offset) }
+// JobID returns what identifies a job through its delay, attempts and retries, and through restores and failovers.
+func JobID(job *kgo.Record) string { return identity.Of(job).ID }
 
 // worker is one call of Work.
 type worker struct {

@@ -20,7 +20,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/settings"
-	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/dedup"
 	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -207,29 +207,6 @@ func (d *redrive) runFrom(ctx context.Context) error {
 	return d.keptFailure()
 }
 
-// OwnHeaders returns the headers of a dead letter that its record had.
-func OwnHeaders(letter *kgo.Record) []kgo.RecordHeader {
-	return slices.DeleteFunc(slices.Clone(letter.Headers), func(h kgo.RecordHeader) bool {
-		return strings.HasPrefix(h.Key, letterHeader)
-	})
-}
-
-// JobHeaders is OwnHeaders for a job that goes back to its queue. It leaves out a delay, which the queue would refuse.
-func JobHeaders(letter *kgo.Record) []kgo.RecordHeader {
-	return slices.DeleteFunc(OwnHeaders(letter), func(h kgo.RecordHeader) bool { return delay.IsHeader(strings.ToLower(h.Key)) })
-}
-
-// LetterHeader returns what a dead letter says about its record: its topic, partition, offset, group, delivery.count or
-// message.
-func LetterHeader(r *kgo.Record, name string) string {
-	for _, h := range r.Headers {
-		if h.Key == letterHeader+name {
-			return string(h.Value)
-		}
-	}
-	return ""
-}
-
 func parseLetter(r *kgo.Record) (l letter, err error) {
 	l.source = r
 	l.topic = LetterHeader(r, "topic")
@@ -263,10 +240,7 @@ func (d *redrive) deliver(ctx context.Context, position string) error {
 			continue
 		}
 		out := &kgo.Record{Topic: cmp.Or(d.o.To, l.topic), Partition: l.partition, Key: l.record.Key, Value: l.record.Value}
-		out.Headers = OwnHeaders(l.record)
-		if out.Topic == d.group {
-			out.Headers = JobHeaders(l.record)
-		}
+		out.Headers = d.headers(l, out.Topic)
 		size, err := d.size(ctx, out.Topic)
 		if err != nil {
 			return err
@@ -295,6 +269,21 @@ func (d *redrive) deliver(ctx context.Context, position string) error {
 		return failure.Wrap(err, "could not commit the position")
 	}
 	return nil
+}
+
+// headers returns the headers with which a letter's record is written to a topic.
+func (d *redrive) headers(l *letter, topic string) []kgo.RecordHeader {
+	headers := ownHeaders(l.record)
+	if topic == d.group {
+		headers = asNewJob(headers, topic)
+	}
+
+	// Without its origin, a job would get another id, and a topic with deduplication would drop a record that has one.
+	hasID := slices.ContainsFunc(headers, func(h kgo.RecordHeader) bool { return dedup.IsHeader(h.Key) })
+	if d.o.Remove || hasID {
+		headers = withOrigin(headers, topic, l.source)
+	}
+	return headers
 }
 
 // remove deletes the dead letters that were written again.

@@ -224,6 +224,9 @@ func (a *alteration) decide(img *metadata.Image, env *Env, receiver int32) ([]*w
 	}
 	switch scope {
 	case config.Topic:
+		if err := checkKeysAreReleased(img, env, next); err != nil {
+			return nil, err
+		}
 		if err := addQueueConfigs(next); err != nil {
 			return nil, err
 		}

@@ -9,18 +9,11 @@ import (
 	"github.com/klamm/klamm/internal/protocol/dedup"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
-	"github.com/klamm/klamm/internal/protocol/releases"
 )
 
 // addDedupConfigs checks the configs of any topic that concern deduplication, and gives a topic with a window the broker's
 // timestamps. old is nil for a new topic.
 func addDedupConfigs(img *metadata.Image, env *Env, old, next map[string]string) error {
-	for _, key := range []string{dedup.KeyWindow, dedup.KeyMaxIDs} {
-		if _, isSet := next[key]; isSet && img.Feature(releases.Feature) < releases.Level08 {
-			return code.Errorf(code.InvalidConfig, "%s needs %s=%d. Upgrade all nodes, and then run klamm cluster upgrade.",
-				key, releases.Feature, releases.Level08)
-		}
-	}
 	if dedup.Window(next) == 0 {
 		return nil
 	}

@@ -123,6 +123,9 @@ func (c *creation) create(t *wire.CreateTopicsRequestCreatableTopic, result *wir
 		}
 		values[k.Name] = *k.Value
 	}
+	if err := checkKeysAreReleased(c.img, c.env, values); err != nil {
+		return err
+	}
 	if err := addQueueConfigs(values); err != nil {
 		return err
 	}

@@ -1,9 +1,13 @@
 package queue
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
+
+	"github.com/klamm/klamm/internal/protocol/record"
 )
 
 // KeyTTL is the time to live of the jobs that have no HeaderTTL, in milliseconds. With 0, they never expire.
@@ -20,8 +24,32 @@ const (
 // MaxTTL is the longest time to live, in milliseconds: a hundred years. It keeps the sum with a time within an int64.
 const MaxTTL = 100 * 365 * 24 * 3600 * 1000
 
-// ReasonExpired begins the reason of a job that is dead because its time to live has ended.
-const ReasonExpired = "expired"
+// ReasonExpired is the reason of a job that is dead because its time to live has ended.
+const ReasonExpired = "expired while it waited"
+
+// Deadline returns when a job of a queue expires, in milliseconds since 1970, or math.MaxInt64 for never. queueTTL is the
+// queue's KeyTTL. Brokers refuse malformed headers, but an adopted topic may have some, and those count as missing.
+func Deadline(queue string, job *record.Record, queueTTL int64) int64 {
+	var ttl TTL
+	begin := job.Timestamp
+
+	headers := job.Headers.Iter()
+	for h, ok := headers.Next(); ok; h, ok = headers.Next() {
+		_ = ttl.Add(string(h.Key), h.Value)
+
+		if IsDueHeader(string(h.Key), queue) {
+			if due, err := strconv.ParseInt(string(h.Value), 10, 64); err == nil && due > 0 {
+				begin = due
+			}
+		}
+	}
+
+	millis := cmp.Or(int64(ttl), queueTTL)
+	if millis == 0 || begin < 0 || begin > math.MaxInt64-millis {
+		return math.MaxInt64
+	}
+	return begin + millis
+}
 
 // TTL is what the headers of a job say about its time to live, in milliseconds. The zero value means that they say nothing.
 type TTL int64

@@ -23,6 +23,17 @@ func OriginHeader(topic string) string { return originPrefix + topic }
 // DueHeader returns the name of the header that says when a delayed job was due, in milliseconds since 1970.
 func DueHeader(topic string) string { return duePrefix + topic }
 
+// IsOriginHeader reports whether a name is OriginHeader(topic). It allocates nothing.
+func IsOriginHeader(name, topic string) bool { return isHeaderFor(name, originPrefix, topic) }
+
+// IsDueHeader reports whether a name is DueHeader(topic). It allocates nothing.
+func IsDueHeader(name, topic string) bool { return isHeaderFor(name, duePrefix, topic) }
+
+func isHeaderFor(name, prefix, topic string) bool {
+	rest, ok := strings.CutPrefix(name, prefix)
+	return ok && rest == topic
+}
+
 // Origin is where and when a job was first sent.
 //
 // The place alone is not enough to tell jobs apart, because a restore, a failover and a new topic of the same name all use

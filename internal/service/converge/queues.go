@@ -143,7 +143,10 @@ func foldQueues(m *manifest.Manifest, state *reconcile.State, deadPrefix string)
 		lacksPart := slices.ContainsFunc(usualParts, func(part queues.Part) bool {
 			return all[part.Topic].Configs[part.Key] != part.Configs[part.Key]
 		})
-		if lacksPart || !hasKeys(group, usualGroup) || !hasKeys(all[name].Configs, usualParts[0].Configs) {
+
+		required := maps.Clone(usualParts[0].Configs)
+		delete(required, queues.KeyTimestampType) // the queues of 0.7 lack it
+		if lacksPart || !hasKeys(group, usualGroup) || !hasKeys(all[name].Configs, required) {
 			continue
 		}
 

@@ -59,6 +59,8 @@ func createInstance(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	printer.group = settings.group
+
 	if err := q.service.instances.create(q.user, settings, printer, q.service.env.Memory); err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/data/jsonscan"
 	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/kafka/identity"
 	"github.com/klamm/klamm/internal/kafka/sharemember"
 	"github.com/klamm/klamm/internal/protocol/confidential"
 )
@@ -22,6 +23,7 @@ import (
 type printer struct {
 	format  format
 	decoder *subjects.Decoder // nil if the format needs none, or if it is auto and there is no registry
+	group   string            // that the records are read for, or empty
 }
 
 func (s *Service) newPrinter(config *client.Config, f format) (printer, error) {
@@ -61,8 +63,20 @@ func (p printer) append(ctx context.Context, b []byte, r *kgo.Record) ([]byte, e
 	line = strconv.AppendInt(append(line, `,"timestamp":`...), r.Timestamp.UnixMilli(), 10)
 	if count := sharemember.Deliveries(r); count > 0 {
 		line = strconv.AppendInt(append(line, `,"delivery_count":`...), int64(count), 10)
+		line = p.appendJob(line, r)
 	}
 	return append(appendHeaders(line, r.Headers), '}'), nil
+}
+
+// appendJob appends what identifies the record of a share group, if that is a queue's, which has the name of its topic.
+func (p printer) appendJob(line []byte, r *kgo.Record) []byte {
+	if r.Topic != p.group {
+		return line
+	}
+
+	job := identity.Of(r)
+	line = appendString(append(line, `,"job_id":`...), []byte(job.ID))
+	return strconv.AppendInt(append(line, `,"sent_at":`...), job.Origin.Time, 10)
 }
 
 // decode converts the parts of a record that have a schema.

@@ -95,6 +95,7 @@ func (q *request) openPump(ctx context.Context, query url.Values, f format) (p *
 		return nil, err
 	}
 	if shared {
+		p.printer.group = query.Get("group")
 		p.member, err = q.joinShareGroup(ctx, query)
 	} else {
 		p.tail, err = q.openTail(ctx, query)
