@@ -20,6 +20,9 @@ const (
 // handover is the state of a leader that is about to be replaced on purpose. It refuses records with acks=1, which its
 // successor might not get, and waits until the in-sync replicas have the earlier ones. Records with acks=all need no
 // such care, and refusing those with acks=0 would lose them for certain. The partition's mu guards it.
+//
+// While the partition's queue holds the handover, it does not begin: all records are accepted, and the controller is told
+// that the leader is busy.
 type handover struct {
 	// acked is the end of the last records in this leader epoch whose producer did not wait for the followers.
 	acked int64
@@ -27,8 +30,15 @@ type handover struct {
 	began time.Time
 	// waiting says that the reporter has to be woken when the followers have caught up.
 	waiting bool
-	// held says that the partition's queue has yet to store who holds its jobs.
+	// held says that the partition's queue may have running jobs, or has yet to store who holds them.
 	held bool
+	// declining says that the queue would rather keep this leader.
+	declining bool
+}
+
+// postponed reports whether the controller has asked for a handover that waits for the queue.
+func (h *handover) postponed(state *isr.State) bool {
+	return h.held && h.began.IsZero() && state.Leading() && state.Handover()
 }
 
 // active reports whether a handover is under way, and has not been given up.
@@ -38,7 +48,13 @@ func (h *handover) active() bool { return !h.began.IsZero() && time.Since(h.bega
 func (h *handover) update(state *isr.State, r *proposer) {
 	stopping := r != nil && r.stopping.Load()
 	if !state.Leading() || !state.Handover() && !(stopping && len(state.ISR()) > 1) {
-		h.began, h.waiting = time.Time{}, false
+		h.began = time.Time{}
+		h.waiting, h.declining = false, false
+		return
+	}
+
+	if h.postponed(state) && !stopping {
+		r.reportSoon()
 		return
 	}
 
@@ -66,16 +82,16 @@ func (h *handover) noteFetch(state *isr.State, r *proposer) {
 
 // drained reports whether a leader that hands over has nothing left to wait for.
 func (h *handover) drained(state *isr.State) bool {
-	return state.Replicated(h.acked) && !h.held || time.Since(h.began) >= drainTimeout
+	return state.Replicated(h.acked) || time.Since(h.began) >= drainTimeout
 }
 
-// HoldHandover makes the next planned election wait for ReleaseHandover, for two seconds at most. It returns false, and does
-// nothing, if one is already under way or the leader epoch has ended.
+// HoldHandover makes the next planned election wait for ReleaseHandover, which the caller has to call within a limited time. It
+// returns false, and does nothing, if one is already under way or the leader epoch has ended.
 func (p *Partition) HoldHandover(epoch int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if !p.state.Leading() || p.state.LeaderEpoch() != epoch || p.handover.active() {
+	if !p.state.Leading() || p.state.LeaderEpoch() != epoch || p.handingOver() {
 		return false
 	}
 
@@ -88,9 +104,20 @@ func (p *Partition) ReleaseHandover(epoch int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if p.state.LeaderEpoch() == epoch {
+	if p.state.LeaderEpoch() == epoch && p.handover.held {
 		p.handover.held = false
-		p.handover.noteFetch(p.state, p.proposer)
+		p.handover.update(p.state, p.proposer)
+	}
+}
+
+// DeclineHandover asks the controller to give up the election that is being held, unless this leader has to be replaced.
+func (p *Partition) DeclineHandover(epoch int32) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if p.state.LeaderEpoch() == epoch && p.handover.postponed(p.state) && !p.handover.declining {
+		p.handover.declining = true
+		p.proposer.reportSoon()
 	}
 }
 
@@ -99,7 +126,16 @@ func (p *Partition) HandingOver() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	return p.handover.active()
+	return p.handingOver()
+}
+
+func (p *Partition) handingOver() bool { return p.handover.active() || p.handover.postponed(p.state) }
+
+// Leave asks the controller to hand over all partitions that this broker leads, and to elect it no more. A broker does that if
+// it takes a while before it can stop.
+func (s *Set) Leave() {
+	s.proposer.leaving.Store(true)
+	s.proposer.reportSoon()
 }
 
 // Drain prepares a clean stop. The partitions that this broker leads refuse records with acks=1 from now on, unless

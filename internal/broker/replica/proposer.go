@@ -24,6 +24,7 @@ type proposer struct {
 	reporter *reporter
 	links    *linkMonitor
 	stopping atomic.Bool // see Set.Drain
+	leaving  atomic.Bool // see Set.Leave
 
 	mu  sync.Mutex // guards due
 	due []*Partition

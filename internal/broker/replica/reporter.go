@@ -20,7 +20,7 @@ const (
 )
 
 // reporter tells the controller about the logs of partitions that need an election, so that it can compare the
-// replicas, about leaders that are ready to hand over, and about replicas that are damaged or were checked.
+// replicas, about leaders that hand over, and about replicas that are damaged or were checked.
 type reporter struct {
 	s    *Set
 	wake chan struct{}
@@ -66,7 +66,7 @@ func (r *reporter) run(ctx context.Context) {
 		}
 		r.checkVerified()
 		reports, conditions := r.collect(), r.conditions()
-		due := len(reports)+len(conditions) > 0
+		due := len(reports)+len(conditions) > 0 || r.s.proposer.leaving.Load()
 		if (due || reported) && !r.send(ctx, reports, conditions) {
 			timer.Reset(reportRetry)
 			continue
@@ -107,6 +107,10 @@ func (r *reporter) send(ctx context.Context, reports []wire.ReplicaReport, condi
 
 	q := wire.NewReplicaReports(r.s.cfg.NodeID, r.s.cfg.Epoch(), reports)
 	q.AddReplicaConditions(conditions)
+	if r.s.proposer.leaving.Load() {
+		q.SetLeaving()
+	}
+
 	_, err := r.s.cfg.Ask(ctx, q)
 	return err == nil
 }
@@ -137,6 +141,10 @@ func (p *Partition) report(unverified wire.ReplicaStatus) (r wire.ReplicaReport,
 		return r, false
 	case p.state.Handover() && p.handover.active() && p.handover.drained(p.state):
 		r.Status = wire.ReplicaDrained
+	case p.handover.postponed(p.state) && p.handover.declining:
+		r.Status = wire.ReplicaDeclining
+	case p.handover.postponed(p.state):
+		r.Status = wire.ReplicaBusy
 	case p.life.State() == lifecycle.Diverged:
 		r.Status = wire.ReplicaDiverged
 	case p.state.Leader() != metadata.NoLeader:

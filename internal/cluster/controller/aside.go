@@ -68,16 +68,16 @@ func avoidSlowDisks(img *metadata.Image, env *Env) []metadata.Record {
 	return append(recs, protectMoved(img, env, recs)...)
 }
 
-// betterThan returns the replica that leads instead of one that is damaged, or whose disk is set aside. ok is false if neither
-// is the case, or if no better one can lead.
+// betterThan returns the replica that leads instead of one that is damaged, whose disk is set aside, or whose broker is about
+// to stop. ok is false if none of that is the case, or if no better one can lead.
 func (c *change) betterThan(worse int32) (id int32, ok bool) {
 	damaged := c.damaged(worse)
-	if !damaged && !c.SetAside(c.env.Sessions.aside, worse) {
+	if !damaged && !c.SetAside(c.env.Sessions.aside, worse) && !c.leaving(worse) {
 		return 0, false
 	}
 
 	for _, id := range c.Replicas {
-		if !c.fit(id) || c.damaged(id) || c.yields(id) {
+		if !c.fit(id) || c.damaged(id) || c.yields(id) || c.leaving(id) {
 			continue
 		}
 

@@ -90,8 +90,11 @@ func electOne(img *metadata.Image, env *Env, name string, n int32, kind int8) (*
 	}
 	if _, outranked := c.betterThan(p.Replicas[0]); outranked && kind == ElectPreferred {
 		reason := "a slow disk that is set aside"
-		if c.damaged(p.Replicas[0]) {
+		switch {
+		case c.damaged(p.Replicas[0]):
 			reason = "damaged records that are not repaired yet"
+		case c.leaving(p.Replicas[0]):
+			reason = "begun to stop"
 		}
 		return r, code.Errorf(code.PreferredLeaderNotAvailable,
 			"Broker %d, the preferred leader of %s-%d, has %s. See klamm cluster health.", p.Replicas[0], name, n, reason)

@@ -39,7 +39,7 @@ func (c *change) reason() string {
 		return "a replica has returned"
 	case b == nil:
 		return "the broker was unregistered"
-	case b.InControlledShutdown:
+	case b.InControlledShutdown, c.leaving(b.ID):
 		return "the broker is stopping"
 	case c.restarted == b.ID:
 		return "the broker has restarted"

@@ -166,3 +166,59 @@ func TestMovesSayWhy(t *testing.T) {
 		}
 	}
 }
+
+func TestABusyLeaderGetsTimeForAsLongAsItReports(t *testing.T) {
+	s := newScenario(t, []int32{1, 2})
+	s.move(2, 1)
+	s.elect(ElectPreferred)
+
+	for range 10 {
+		s.report(1, wire.ReplicaBusy, 0)
+		s.upkeep(handoverTimeout / 2)
+		s.wantLeader(1)
+	}
+
+	s.upkeep(handoverTimeout)
+	s.wantLeader(2)
+}
+
+func TestALeaderCanDeclineOnlyAPreferredElection(t *testing.T) {
+	s := newScenario(t, []int32{1, 2})
+	s.env.Defaults.AutoRebalance = true
+	s.move(2, 1)
+	s.upkeep(10 * time.Minute)
+	s.wantHandover(true)
+
+	s.report(1, wire.ReplicaDeclining, 0)
+	s.upkeep(declinedFor / 2)
+	s.wantHandover(false)
+	s.upkeep(declinedFor)
+	s.wantHandover(true)
+
+	s.move(2)
+	s.checked(2)
+	s.report(1, wire.ReplicaDeclining, 0)
+	s.wantHandover(true)
+}
+
+func TestALeavingBrokerHandsOverAndLeadsOnlyAfterItsRestart(t *testing.T) {
+	s := newScenario(t, []int32{1, 2, 3})
+	s.env.Defaults.AutoRebalance = true
+	for _, id := range []int32{2, 1} {
+		q := wire.NewReplicaReports(id, s.img.Broker(id).Epoch, nil)
+		q.SetLeaving()
+		s.ask(q)
+	}
+
+	s.report(1, wire.ReplicaDeclining, 0)
+	s.wantHandover(true)
+	s.report(1, wire.ReplicaDrained, 0)
+	s.wantLeader(3)
+	s.upkeep(10 * time.Minute)
+	s.wantHandover(false)
+
+	s.restart(true, 1)
+	s.setISR(1, 2, 3)
+	s.upkeep(10 * time.Minute)
+	s.wantHandover(true)
+}

@@ -69,14 +69,20 @@ func reportReplicas(req *wire.AlterPartitionRequest, list []wire.ReplicaReport) 
 			}
 			seen[id] = true
 			p := t.Partitions[r.Partition]
-			drained := r.Status == wire.ReplicaDrained && p.Handover && p.Leader == req.BrokerId && r.PartitionEpoch == p.PartitionEpoch
-			if p.Leader != metadata.NoLeader && !drained {
+			handsOver := p.Handover && p.Leader == req.BrokerId && r.LeaderEpoch == p.LeaderEpoch
+			drained := handsOver && r.Status == wire.ReplicaDrained && r.PartitionEpoch == p.PartitionEpoch
+			busy := handsOver && (r.Status == wire.ReplicaBusy || r.Status == wire.ReplicaDeclining)
+			if p.Leader != metadata.NoLeader && !drained && !busy {
 				continue
 			}
+
 			c := newChange(img, env, t.ID, r.Partition, p, env.minISR(img, t.Name))
-			if drained {
+			switch {
+			case drained:
 				c.finishHandover()
-			} else if env.unclean(img, t.Name) {
+			case busy:
+				c.awaitJobs(r.Status)
+			case env.unclean(img, t.Name):
 				c.election = unclean
 			}
 			if rec := c.record(); rec != nil {
@@ -85,6 +91,9 @@ func reportReplicas(req *wire.AlterPartitionRequest, list []wire.ReplicaReport) 
 		}
 
 		recs = append(recs, applyConditions(img, env, conditions, seen)...)
+		if req.Leaving() {
+			recs = append(recs, leave(apply(img, recs...), env, img.Broker(req.BrokerId))...)
+		}
 		return append(recs, protectMoved(img, env, recs)...), resp, nil
 	}
 }

@@ -22,6 +22,8 @@ type Sessions struct {
 	reports    reports
 	conditions conditions
 	handovers  map[handoverID]time.Time // when those under way are overdue
+	declined   map[handoverID]time.Time // until when leaders that have declined a handover are not asked again
+	leaving    map[int32]int64          // the epochs of the brokers that are about to stop
 	failures   map[int32]failures
 	teams      reportedUsage
 }
@@ -53,6 +55,7 @@ func (s *Sessions) Reset(img *metadata.Image, now time.Time) {
 func (s *Sessions) TakeOver(img *metadata.Image, starting bool) {
 	s.unheard, s.reports, s.handovers = map[int32]bool{}, nil, nil
 	s.conditions, s.teams = nil, reportedUsage{}
+	s.declined, s.leaving = nil, nil
 	for _, b := range img.Brokers() {
 		if starting && !b.Fenced {
 			s.unheard[b.ID] = true

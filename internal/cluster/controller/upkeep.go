@@ -97,8 +97,8 @@ func sooner(a, b time.Time) time.Time {
 	return a
 }
 
-// returnLeaders elects preferred leaders that are ready and in sync. postponed says that some have to wait for their disks, or
-// for a repair.
+// returnLeaders elects preferred leaders that are ready and in sync. postponed says that some have to wait for their disks, for
+// a repair, or for long jobs.
 func returnLeaders(img *metadata.Image, env *Env, ready map[int32]bool) (recs []metadata.Record, postponed bool) {
 	for t := range img.Topics() {
 		minISR := 0
@@ -114,7 +114,8 @@ func returnLeaders(img *metadata.Image, env *Env, ready map[int32]bool) (recs []
 			}
 			c := newChange(img, env, t.ID, int32(n), p, minISR)
 			_, outranked := c.betterThan(p.Replicas[0])
-			if outranked || c.full(p.Replicas[0]) || c.alive(p.Leader) && c.diskHealth(p.Replicas[0]) > c.diskHealth(p.Leader) {
+			slower := c.alive(p.Leader) && c.diskHealth(p.Replicas[0]) > c.diskHealth(p.Leader)
+			if outranked || slower || c.full(p.Replicas[0]) || c.hasDeclined() {
 				postponed = true
 				continue
 			}

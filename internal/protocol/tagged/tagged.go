@@ -36,6 +36,7 @@ const (
 	SlowDirs          = 0x6b6f // log directories that answer slowly
 	ReplicaReports    = 0x6b75 // where the logs of partitions without a leader end
 	ReplicaConditions = 0x6b76 // which replicas are damaged, and which were checked for a move
+	Leaving           = 0x6b77 // the broker is about to stop, and waits for the running jobs of its queues
 	AskingBroker      = 0x6b6e // the broker that forwards a request
 	AskingCluster     = 0x6b71 // that broker's cluster
 	MetadataOffset    = 0x6b6f // the offset that the controller's response is based on
@@ -149,6 +150,7 @@ var fields = []Field{
 	{"BrokerHeartbeatResponse", SlowDisks, "JSON of slowdisk.List", Unlimited},
 	{"AlterPartitionRequest", ReplicaReports, "list of wire.ReplicaReport", Unlimited},
 	{"AlterPartitionRequest", ReplicaConditions, "list of wire.ReplicaCondition", Unlimited},
+	{"AlterPartitionRequest", Leaving, "empty", 0},
 	{"EnvelopeRequest", AskingBroker, "int32", 4},
 	{"EnvelopeRequest", AskingCluster, "text", MaxPortableBytes},
 	{"EnvelopeResponse", MetadataOffset, "int64", 8},

@@ -31,3 +31,15 @@ func (q *AlterPartitionRequest) ReplicaConditions() []ReplicaCondition {
 	_, _ = binary.Decode(data, binary.BigEndian, conditions) // data has as many
 	return conditions
 }
+
+// SetLeaving makes a request from NewReplicaReports say that the broker is about to stop. Call it after AddReplicaConditions,
+// because tagged fields are in the order of their ids.
+func (q *AlterPartitionRequest) SetLeaving() {
+	q.Tags.Fields = append(q.Tags.Fields, Tag{ID: tagged.Leaving})
+}
+
+// Leaving reports whether a request says that the broker is about to stop.
+func (q *AlterPartitionRequest) Leaving() bool {
+	_, leaving := q.Tags.Field(tagged.Leaving)
+	return leaving
+}

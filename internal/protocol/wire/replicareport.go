@@ -21,6 +21,10 @@ const (
 	ReplicaDiverged
 	// ReplicaDrained is a leader that is ready to hand over.
 	ReplicaDrained
+	// ReplicaBusy is a leader that hands over once the running jobs of its queue have ended.
+	ReplicaBusy
+	// ReplicaDeclining is a busy leader with a job that may outlast its wait. It asks to stay, unless it has to be replaced.
+	ReplicaDeclining
 )
 
 // ReplicaReport tells the controller what it needs to know about a replica to elect a leader. It plays the part of
