@@ -87,6 +87,7 @@ func (o *Options) config() (nodeconfig.Config, error) {
 		"listeners=PLAINTEXT://" + listen,
 		"log.dirs=" + cmp.Or(o.Dir, memoryDir),
 		"group.initial.rebalance.delay.ms=0",
+		"klamm.queue.handover.timeout.ms=1500", // Close must not wait long for a worker that its caller has left running
 		"admin.listener=",
 	}
 	var errs []error

@@ -172,8 +172,9 @@ func (n *instance) AdminAddr() string { return n.admin.Addr() }
 func (n *instance) stop() error {
 	n.admin.SetPhase(admin.Stopping)
 	if n.stages.Err() == nil && n.cfg.Broker {
+		n.data.delivery.Drain(n.stages.Failed()) // while this broker leads, and its workers are connected
+
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
-		n.data.delivery.Drain(ctx) // while this broker leads, and its workers are connected
 		n.broker.ControlledShutdown(ctx)
 		cancel()
 	}

@@ -140,6 +140,7 @@ const KeyLetterOwner = "klamm.share.deadletter.owner"
 // give up on.
 func ConfigKeys() []config.Key {
 	keys := []config.Key{
+		handoverKey(),
 		{Name: "errors.deadletterqueue.auto.create.topics.enable", Scope: config.Broker, Kind: config.Boolean, Default: "false", Update: config.ClusterWide,
 			Doc: "Whether dead letter topics for share groups are created automatically."},
 		{Name: "errors.deadletterqueue.topic.name.prefix", Scope: config.Broker, Kind: config.String, Default: "dlq.", Update: config.ClusterWide,

@@ -144,6 +144,7 @@ func (p *Partition) withState(f func(*share.Partition)) {
 func (p *Partition) release(now time.Time, member string) {
 	p.withState(func(state *share.Partition) {
 		if p.settings.Queue && p.set.draining.Load() {
+			p.checkHandover() // which may have waited for this member
 			return
 		}
 

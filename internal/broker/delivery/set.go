@@ -145,9 +145,7 @@ func (s *Set) Observe(delta *metadata.Delta, image *metadata.Image) {
 			return !leading || epoch != p.epoch
 		}, code.NotLeaderOrFollower)
 		for _, p := range s.matching(func(*Partition) bool { return true }) {
-			if p.replica.HandingOver() {
-				p.handOver()
-			}
+			p.observeHandover(image)
 		}
 	}
 	if delta.Erasures {

@@ -144,6 +144,30 @@ func (p *Partition) Holds(member string) bool {
 	return slices.ContainsFunc(p.runs, func(r run) bool { return r.state == Acquired && r.member == member })
 }
 
+// Running describes jobs that this leader has delivered, and that their holders have not answered.
+type Running struct {
+	Jobs int
+	// Oldest is when the first of them was delivered.
+	Oldest time.Time
+}
+
+// Running returns the running jobs of some members.
+func (p *Partition) Running(of func(member string) bool) (sum Running) {
+	for i := range p.runs {
+		r := &p.runs[i]
+		if r.state != Acquired || r.settling || r.inherited || !of(r.member) {
+			continue
+		}
+
+		if sum.Jobs == 0 || r.acquired.Before(sum.Oldest) {
+			sum.Oldest = r.acquired
+		}
+		sum.Jobs += r.len()
+	}
+
+	return sum
+}
+
 // Held returns how many records all members hold.
 func (p *Partition) Held() int {
 	held, _ := p.counts()

@@ -210,7 +210,7 @@ func down(a *app.App, dir *string) *cobra.Command {
 
 // stopped waits until a node has stopped. One that takes too long is killed.
 func (c *cluster) stopped(a *app.App, cmd *cobra.Command, n member) error {
-	const stopTimeout = 10 * time.Second
+	const stopTimeout = time.Minute // it may wait for running jobs
 	for end := a.Time().Add(stopTimeout); n.state() != stateDown; {
 		if a.Time().After(end) {
 			a.Say("node %d did not stop within %s, so it is killed", n.ID, humanize.Duration(stopTimeout))

@@ -132,7 +132,7 @@ func elected(ctx context.Context, cl *client.Client, how kadm.ElectLeadersHow, p
 	if dry {
 		return rows, nil, nil
 	}
-	res, err := cl.Admin.ElectLeaders(ctx, how, topics.SetOf(parts))
+	res, err := reassign.ElectLeaders(ctx, cl, how, topics.SetOf(parts))
 	if err != nil {
 		return nil, nil, failure.Wrap(err, "could not change the leaders")
 	}

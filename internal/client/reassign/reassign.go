@@ -183,7 +183,7 @@ func Elect(ctx context.Context, cl *client.Client, moves []placement.Move) (chan
 	if len(moves) == 0 {
 		return 0, nil
 	}
-	resp, err := cl.Admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, setOf(moves))
+	resp, err := ElectLeaders(ctx, cl, kadm.ElectPreferredReplica, setOf(moves))
 	if err != nil {
 		return 0, failure.Wrap(err, "could not change the leaders")
 	}
@@ -199,6 +199,46 @@ func Elect(ctx context.Context, cl *client.Client, moves []placement.Move) (chan
 		}
 	}
 	return changed, nil
+}
+
+// ElectLeaders holds elections, and asks again for the partitions whose leaders are still handing over. That can take a while
+// in a queue, which waits for its running jobs. If ctx ends, those keep kerr.RequestTimedOut as their result.
+func ElectLeaders(
+	ctx context.Context, cl *client.Client, how kadm.ElectLeadersHow, set kadm.TopicsSet,
+) (kadm.ElectLeadersResults, error) {
+	results, err := cl.Admin.ElectLeaders(ctx, how, set)
+	if err != nil {
+		return nil, err
+	}
+
+	for {
+		var pending kadm.TopicsSet
+		for topic, partitions := range results {
+			for index, p := range partitions {
+				if errors.Is(p.Err, kerr.RequestTimedOut) {
+					pending.Add(topic, index)
+				}
+			}
+		}
+		if len(pending) == 0 || !client.Sleep(ctx, 100*time.Millisecond) {
+			return results, nil
+		}
+
+		again, err := cl.Admin.ElectLeaders(ctx, how, pending)
+		if err != nil {
+			return results, nil //nolint:nilerr // the results say which elections have not ended
+		}
+
+		pending.Each(func(topic string, index int32) {
+			p, answered := again[topic][index]
+			if errors.Is(p.Err, kerr.ElectionNotNeeded) { // the handover has ended between the two requests
+				p.Err, p.ErrMessage = nil, ""
+			}
+			if answered {
+				results[topic][index] = p
+			}
+		})
+	}
 }
 
 // Begin starts moves, and changes the leaders of those that copy nothing and have therefore ended already.

@@ -2,11 +2,13 @@ package membership
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/cluster/feed"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -42,6 +44,10 @@ func awaitHandovers(ctx context.Context, f *feed.Feed, a *wire.ElectLeadersRespo
 			case !ok || p.Leader == p.Replicas[0]:
 			case p.Handover:
 				err = code.Errorf(code.RequestTimedOut, "Broker %d is still handing over %s-%d. Look again in a moment.", p.Leader, t.Topic, r.PartitionId)
+			case slices.Contains(p.ISR, p.Replicas[0]) && queue.IsQueue(image.Config(metadata.TopicResource, t.Topic)):
+				err = code.Errorf(code.PreferredLeaderNotAvailable,
+					"Broker %d keeps leading %s-%d, because a long job would run again. Try again when it has ended.",
+					p.Leader, t.Topic, r.PartitionId)
 			default:
 				err = code.Errorf(code.PreferredLeaderNotAvailable, "Broker %d became unable to lead %s-%d during the election.",
 					p.Replicas[0], t.Topic, r.PartitionId)

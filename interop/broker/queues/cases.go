@@ -137,8 +137,7 @@ func (t *team) heldBy(w *launcher.Process) (held []string) {
 	return held
 }
 
-// runRestart restarts the nodes in turn while jobs run. klamm queue work may repeat none. Libraries cannot tell that they
-// are running a job which a new leader delivers, so their repeats are only reported.
+// runRestart restarts the nodes in turn while jobs run. No job may run twice, also when the leaders return.
 func (c *cluster) runRestart(ctx context.Context, teams []*team) error {
 	for _, node := range c.nodes {
 		if err := together(teams, func(t *team) error { return t.getBusy(ctx) }); err != nil {
@@ -163,10 +162,10 @@ func (c *cluster) runRestart(ctx context.Context, teams []*team) error {
 		}
 
 		jobs, extra := runsOf(t.workers...).repeated()
-		if extra > 0 && t.kind == "command" {
+		if extra > 0 {
 			return "", fmt.Errorf("%d runs too many, of %s", extra, some(jobs))
 		}
-		return fmt.Sprintf("%d repeats of %d jobs", extra, len(t.sent)), nil
+		return fmt.Sprintf("%d jobs ran once each", len(t.sent)), nil
 	})(ctx, teams)
 }
 

@@ -104,15 +104,17 @@ func (f *fixture) send(count int, duration time.Duration) {
 
 	jobs := make([]*kgo.Record, count)
 	for i := range jobs {
-		jobs[i] = &kgo.Record{
-			Topic:     "q",
-			Partition: int32(f.sent) % f.partitions,
-			Key:       []byte(strconv.Itoa(f.sent)),
-			Value:     []byte(duration.String()),
-		}
-		f.sent++
+		jobs[i] = f.job(int32(f.sent)%f.partitions, duration)
 	}
 	f.must(f.cl.ProduceSync(f.Context(), jobs...).FirstErr())
+}
+
+// job returns the next job, and counts it as sent.
+func (f *fixture) job(partition int32, duration time.Duration) *kgo.Record {
+	name := strconv.Itoa(f.sent)
+	f.sent++
+
+	return &kgo.Record{Topic: "q", Partition: partition, Key: []byte(name), Value: []byte(duration.String())}
 }
 
 // do does a job, or as much of it as there is time for.

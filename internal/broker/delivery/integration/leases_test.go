@@ -190,29 +190,6 @@ func TestTheCommandRunsEachJobOnceThroughARollingRestart(t *testing.T) {
 	})
 }
 
-func TestARollingRestartCostsTheJobsOfLibraryWorkersNoAttempt(t *testing.T) {
-	withQueue(t, 3, 3, nil, func(f *fixture) {
-		for worker := range 3 {
-			f.library(fmt.Sprint("worker ", worker))
-		}
-		f.send(1500, 100*time.Millisecond)
-		time.Sleep(10 * time.Second)
-		f.restartEach()
-		f.awaitDone(3 * time.Minute)
-
-		// franz-go drops its answers when a leader changes, so jobs that it has not finished by then run again.
-		repeats := 0
-		for job := range f.sent {
-			runs := f.runsOf(job)
-			repeats += len(runs) - 1
-			if len(runs) == 0 || runs[len(runs)-1].attempt != 1 {
-				f.Errorf("job %d has the runs %+v", job, runs)
-			}
-		}
-		f.Logf("%d of %d jobs ran again", repeats, f.sent)
-	})
-}
-
 func TestRestartsOfASingleNodeCostNeitherARunNorAnAttempt(t *testing.T) {
 	configs := []string{queues.KeyOrdering + "=key_strict", queues.KeyAttempts + "=2"}
 	withQueue(t, 1, 1, configs, func(f *fixture) {
