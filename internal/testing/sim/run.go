@@ -44,6 +44,7 @@ type run struct {
 	rights   *rights      // of clients that log in; nil in runs without them
 	revived  *restoration // a topic that is deleted and restored; nil in runs without it
 	queues   *queues      // nil in runs without delayed records and retries
+	expiring *expiring    // nil in runs without jobs that expire
 	lookups  *lookups     // nil in runs without lookups by key
 	grower   *grower      // nil in runs without a topic that grows
 	accounts *accounts    // nil in runs without an operator
@@ -149,6 +150,11 @@ func (r *run) run(length time.Duration) []string {
 			return []string{"no queues: " + err.Error()}
 		}
 	}
+	if r.expiring != nil {
+		if err := r.expiring.prepare(r); err != nil {
+			return []string{"no queue: " + err.Error()}
+		}
+	}
 	if r.lookups != nil {
 		if err := r.lookups.prepare(r); err != nil {
 			return []string{"no topic: " + err.Error()}
@@ -241,6 +247,9 @@ func (r *run) run(length time.Duration) []string {
 	if r.queues != nil {
 		r.queues.start(ctx, late, &sending, &others)
 	}
+	if r.expiring != nil {
+		r.expiring.start(ctx, late, &sending, &others)
+	}
 	if r.lookups != nil {
 		r.lookups.start(ctx, late, &sending)
 	}
@@ -318,6 +327,11 @@ func (r *run) run(length time.Duration) []string {
 		}
 		if r.grower != nil {
 			for _, problem := range r.grower.finish(late) {
+				r.problem("%s", problem)
+			}
+		}
+		if r.expiring != nil {
+			for _, problem := range r.expiring.finish() {
 				r.problem("%s", problem)
 			}
 		}

@@ -84,6 +84,7 @@ func simulate(t *testing.T, seed uint64) {
 	r.limits = *limits || seed%7%3 == 1
 	if *queued || !*plain && seed%5 == 2 {
 		r.queues = newQueues(r.load)
+		r.expiring = newExpiring(r.load)
 	}
 	if *lookedUp || !*plain && seed%29%3 == 1 {
 		r.lookups = newLookups(r.load)
