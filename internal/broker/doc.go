@@ -5,7 +5,7 @@
 // Start reading each package at the files in parentheses:
 //
 //   - isr: the machine for one partition's leadership, in-sync replicas and high watermark (state.go)
-//   - replica: the partitions on this broker, as leader and as follower; hosts isr and lifecycle (DESIGN.md)
+//   - replica: the partitions on this broker, as leader and as follower; hosts isr, lifecycle and idset (DESIGN.md)
 //   - machine: the contract between coordinator and the machines that it hosts (machine.go)
 //   - group: the machine for one shard of groups of every type, and their offsets (DESIGN.md, machine.go)
 //   - txn: the machine for one shard of transactional ids and their transactions (machine.go, end.go)

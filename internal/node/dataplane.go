@@ -75,7 +75,7 @@ func newDataPlane(e environment, dirs []*commitlog.Dir, peers *peer.Client, epoc
 		MaxLag: cfg.Duration("replica.lag.time.max.ms"), SessionTimeout: cfg.Duration("broker.session.timeout.ms"),
 		Limits: p.dynamic.ReplicationLimits, TopicOptions: p.dynamic.TopicOptions, Fetch: replica.FetchOptionsFrom(cfg.Value),
 		Peers: peers, Address: cfg.BrokerAddress, Ask: e.cluster.Ask, InTouch: e.cluster.InTouch,
-		Logger: e.loggers.Logger("replica"), Registerer: e.reg,
+		WindowBytes: windowBytes(), Logger: e.loggers.Logger("replica"), Registerer: e.reg,
 	})
 	p.replicas.UseStarvation(e.cluster.Starvation())
 	cacheBytes := int64(objectstore.DefaultCacheBytes)
@@ -184,6 +184,15 @@ func (p *dataPlane) syncDurableLogs() {
 		}
 	}
 	_ = g.Wait() // a directory that fails logs the reason, and the others continue
+}
+
+// windowBytes returns how much memory the ids of deduplication may take: an eighth of what this process may use.
+func windowBytes() int64 {
+	total, _, err := disk.Memory()
+	if err != nil {
+		return 1 << 30
+	}
+	return int64(total / 8)
 }
 
 // bigOutputs returns how many large batches may be decompressed at a time: one for each processor, but at least

@@ -95,6 +95,9 @@ func notAlways() map[string]string {
 		"queue_paused", "queue_unserved_jobs", "topic_held_partitions"} {
 		m["klamm_"+name] = "it takes a queue or a fault; the tests of package lag read them"
 	}
+	for _, name := range []string{"dropped_records_total", "early_evictions_total", "ids", "loading_partitions"} {
+		m["klamm_dedup_"+name] = "no topic has a window; the tests of package replica read them"
+	}
 	if _, err := os.ReadFile("/proc/self/io"); err != nil {
 		m["kafka_server_kafkaserver_linux_disk_read_bytes"] = "the system does not tell"
 		m["kafka_server_kafkaserver_linux_disk_write_bytes"] = "the system does not tell"

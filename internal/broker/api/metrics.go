@@ -32,7 +32,7 @@ func (m *metrics) appended(l *slot) {
 	t.ProduceRequests.Add(1)
 	if l.err == nil {
 		if l.took() {
-			t.MessagesIn.Add(l.records())
+			t.MessagesIn.Add(l.records() - int64(l.produced.Dropped))
 			t.BytesIn.Add(int64(len(l.produced.Records)))
 			if l.produced.Converted {
 				t.ProduceConversions.Add(l.records())

@@ -3,6 +3,8 @@ package replica
 import (
 	"context"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
@@ -29,3 +31,22 @@ func ShareFetcher(s *Set, p, q *Partition) bool {
 
 // LockedBuffer collects log lines.
 type LockedBuffer = lockedBuffer
+
+// PauseLoads keeps s from reading windows until resume is called.
+func PauseLoads(s *Set) (resume func()) {
+	for range parallelLoads {
+		s.windows.localLoads <- struct{}{}
+	}
+
+	return func() {
+		for range parallelLoads {
+			<-s.windows.localLoads
+		}
+	}
+}
+
+// LimitIDs sets how many ids all windows of s may have.
+func LimitIDs(s *Set, ids int64) { s.windows.capacity = ids }
+
+// WindowMetrics returns the collector of the metrics of deduplication.
+func WindowMetrics(s *Set) prometheus.Collector { return newWindowCollector(s.windows) }

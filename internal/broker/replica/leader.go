@@ -9,6 +9,7 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/isr"
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/dedup"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
@@ -131,6 +132,8 @@ type AppendOptions struct {
 	// Epoch is the leader epoch that the caller knows, or -1.
 	Epoch int32
 	Now   time.Time
+
+	window *window // against which the records were checked, or nil
 }
 
 // Append checks the entries' batches and writes all the good ones with one write.
@@ -141,7 +144,7 @@ type AppendOptions struct {
 // for v2 batches that need no change.
 //
 //	code.NotLeaderOrFollower, code.FencedLeaderEpoch  another broker leads or is about to, or this one is cut off from all others
-//	code.NotEnoughReplicas                            acks=all, and the ISR is smaller than min.insync.replicas
+//	code.NotEnoughReplicas                            acks=all, and the ISR is smaller than min.insync.replicas; or the window is loading
 //	code.KafkaStorageError                            the log directory has failed or is full
 func (p *Partition) Append(entries []*Produced, o AppendOptions) error {
 	if !p.leads() || p.CutOff(time.Now()) { // write checks again under the lock; this saves checking batches in vain
@@ -159,15 +162,47 @@ func (p *Partition) Append(entries []*Produced, o AppendOptions) error {
 		return nil
 	}
 	p.Log().Throttle()
-	p.mu.Lock()
-	wrote, err := p.write(entries, &o)
-	moved := wrote && p.advance()
-	deferred := wrote && o.Acks == -1 && opts.FlushBeforeAck && p.deferFlush()
-	p.mu.Unlock()
-	if wrote {
-		p.announce(&opts, &o, moved, deferred)
+
+	var result written
+	var err error
+	if w := p.window.Load(); w != nil && !o.Internal {
+		result, err = w.append(entries, opts, o)
+	} else {
+		result, err = p.lockAndWrite(entries, &opts, &o)
+	}
+
+	if result.wrote {
+		p.announce(&opts, &o, result.moved, result.deferred)
 	}
 	return err
+}
+
+// written says what has to be announced after a write.
+type written struct {
+	wrote    bool // the log has grown
+	moved    bool // the high watermark has
+	deferred bool // no flush is needed; see deferFlush
+}
+
+// then returns what has to be announced after w and a later write.
+func (w written) then(later written) written {
+	if !later.wrote {
+		return w
+	}
+
+	later.moved = later.moved || w.moved
+	return later
+}
+
+// lockAndWrite appends the good entries to the log, and moves the high watermark.
+func (p *Partition) lockAndWrite(entries []*Produced, opts *commitlog.Options, o *AppendOptions) (w written, err error) {
+	p.mu.Lock()
+	w.wrote, err = p.write(entries, o)
+	w.moved = w.wrote && p.advance()
+	w.deferred = w.wrote && o.Acks == -1 && opts.FlushBeforeAck && p.deferFlush()
+	p.mu.Unlock()
+
+	return w, err
 }
 
 // announce wakes those who wait for an append, and has it flushed unless that is deferred.
@@ -227,6 +262,9 @@ func (p *Partition) write(entries []*Produced, o *AppendOptions) (wrote bool, er
 	if err := p.accepts(o); err != nil {
 		return false, err
 	}
+	if o.window != p.window.Load() && !o.Internal {
+		return false, errWindowChanged
+	}
 	if err := p.completeLog(); err != nil {
 		return false, err
 	}
@@ -251,7 +289,7 @@ func (p *Partition) write(entries []*Produced, o *AppendOptions) (wrote bool, er
 			e.Err = code.NotLeaderOrFollower // the next leader may have what is missing
 		}
 	}
-	if wrote && o.Acks != -1 && !o.Internal {
+	if (wrote || o.window != nil) && o.Acks != -1 && !o.Internal { // a duplicate's response stands for its original
 		p.handover.acked = p.Log().Bounds().End
 	}
 	p.log.repeatAppend(list)
@@ -321,8 +359,11 @@ func (p *Partition) Followed(q *ReadQuery, now time.Time) error {
 // offset is -1, and returns the new start (KIP-107). An offset before the start
 // changes nothing. Until AwaitStart returns, the records can come back with another leader.
 //
-//	code.NotLeaderOrFollower  another broker leads
-//	code.PolicyViolation      cleanup.policy is compact without delete, or offset is beyond the floor of a standby
+// Records whose ids are within klamm.dedup.window.ms stay, because the next leader has to find them. DeleteRecords then deletes
+// those before them, and fails. So whoever removes finished records regularly makes progress in a topic that is never idle.
+//
+//	code.NotLeaderOrFollower  another broker leads, or the window is loading
+//	code.PolicyViolation      cleanup.policy is compact without delete, offset is beyond the floor of a standby, or ids are kept
 //	code.OffsetOutOfRange     offset is beyond the high watermark
 //	code.KafkaStorageError    the log directory has failed
 func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (start int64, err error) {
@@ -343,8 +384,17 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (start int6
 		return -1, code.Errorf(code.PolicyViolation, "cannot delete records of %s-%d before offset %d: a failover of the "+
 			"standby may need those from offset %d on; delete them in the source", p.topic, p.index, offset, limit)
 	}
-	if err := p.advanceStart(ctx, offset); err != nil {
+
+	deletable, isKnown := p.deletable()
+	if !isKnown {
+		return -1, code.NotLeaderOrFollower
+	}
+	if err := p.advanceStart(ctx, min(offset, deletable)); err != nil {
 		return -1, err
+	}
+	if deletable < offset && p.Start() < offset {
+		return -1, code.Errorf(code.PolicyViolation, "cannot delete the records of %s-%d from offset %d on, because their ids are "+
+			"within %s; try again after the window, or set it to 0", p.topic, p.index, deletable, dedup.KeyWindow)
 	}
 	return p.Start(), nil
 }

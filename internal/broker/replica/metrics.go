@@ -26,6 +26,10 @@ type TopicStats struct {
 	FetchRequests, FailedFetchRequests atomic.Int64
 	// BytesOut counts the bytes of batches sent to consumers.
 	BytesOut atomic.Int64
+
+	// Duplicates counts the records that were dropped for their ids, and EarlyEvictions the ids that were forgotten within
+	// the window. Kafka has neither.
+	Duplicates, EarlyEvictions atomic.Int64
 }
 
 // TopicTotals holds the values of TopicStats at one moment.
@@ -106,6 +110,7 @@ func (s *Set) register(r prometheus.Registerer) {
 	manager := func(name, help string) *prometheus.Desc {
 		return prometheus.NewDesc("kafka_server_replicamanager_"+name, help, nil, nil)
 	}
+	r.MustRegister(newWindowCollector(s.windows))
 	r.MustRegister(&collector{
 		s:          s,
 		partitions: manager("partitioncount", "Partitions with a replica on this broker."),

@@ -286,6 +286,7 @@ func (s *Set) open(m *metadata.Topic, index int32, home *commitlog.Dir, opts com
 		validator: validator{topic: m.Name, index: index, codecs: s.cfg.Codecs},
 		contact:   &s.contact,
 		proposer:  s.proposer,
+		windows:   s.windows,
 	}
 	p.tier.log, p.hidden.log = &p.log, &p.log
 	p.tier.store = store{set: s, partition: p}

@@ -35,6 +35,9 @@ type Partition struct {
 	validator validator
 	readHold  readHold
 
+	window  atomic.Pointer[window] // nil unless it leads a topic with klamm.dedup.window.ms; stored under mu
+	windows *windows               // of the Set
+
 	// flushEvery is flush.messages, math.MaxInt64 for never. The log does not get
 	// it, because it would then wait for the disk inside Append, under mu. Here
 	// only the responses wait.
@@ -160,6 +163,7 @@ func (p *Partition) configure(o commitlog.Options) {
 	p.mu.Lock()
 	p.state.SetMinISR(int(o.MinInsyncReplicas))
 	p.writer = writerOf(&o)
+	p.updateWindow()
 	_ = p.completeLog() // the next append tries again, and reports the error
 	p.advance()
 	p.mu.Unlock()

@@ -20,6 +20,8 @@ type Produced struct {
 	Truncations uint32
 	// Converted says that the log got a copy of the records, compressed again or in the current format.
 	Converted bool
+	// Dropped is how many of the records were left out, because the partition had their ids.
+	Dropped int32
 }
 
 // Transactional reports whether any of the records belong to a transaction.

@@ -118,6 +118,7 @@ func (s *Set) Replicate(ctx context.Context) error {
 	wg.Go(func() { s.mover.run(ctx) })
 	wg.Go(func() { s.truncator.run(ctx) })
 	wg.Go(func() { s.repairer.run(ctx) })
+	wg.Go(func() { s.windows.run(ctx) })
 	wg.Go(func() { s.watchOffline(ctx) })
 	wg.Go(func() { s.proposer.links.run(ctx) })
 	s.proposer.run(ctx)

@@ -105,6 +105,7 @@ func (p *Partition) become(d isr.Partition, now time.Time) (newLeadership bool) 
 	if newEpoch {
 		p.handover = handover{}
 	}
+	p.updateWindow()
 	p.noteInSync()
 	p.handover.update(p.state, p.proposer)
 	if d.Leader < 0 {
@@ -118,6 +119,7 @@ func (p *Partition) resign(epoch int32) {
 	*p.state = *isr.New(p.self, p.state.Watermark(), p.proposer.s.cfg.MaxLag)
 	p.state.SetMinISR(int(p.Log().Options().MinInsyncReplicas))
 	p.setLeader(metadata.NoLeader, epoch)
+	p.updateWindow()
 }
 
 // shortenAndUnlock applies an event that makes the replica busy, and lets f remove records from the log. f waits for the
@@ -162,6 +164,7 @@ func (p *Partition) close() {
 	p.life.Apply(lifecycle.Close)
 	p.setLeader(metadata.NoLeader, p.state.LeaderEpoch())
 	*p.state = *isr.New(p.self, p.state.Watermark(), 0)
+	p.updateWindow()
 	p.mu.Unlock()
 
 	p.wakeAll(true)

@@ -33,6 +33,8 @@ type Config struct {
 	Dirs []*commitlog.Dir
 	// Codecs decompress and compress what producers send.
 	Codecs *record.Codecs
+	// WindowBytes limits the memory for the ids of all topics with klamm.dedup.window.ms; 0 means no limit.
+	WindowBytes int64
 	// MaxLag is replica.lag.time.max.ms.
 	MaxLag time.Duration
 	// SessionTimeout is broker.session.timeout.ms. A leader that hears nobody for so long refuses
@@ -100,6 +102,7 @@ type Set struct {
 	mover      *mover
 	truncator  *truncator
 	repairer   *repairer
+	windows    *windows
 
 	wentOffline chan struct{} // has a value after a log has failed or could not be opened
 
@@ -129,6 +132,7 @@ func New(cfg Config) *Set {
 	s.contact.inTouch = cfg.InTouch
 	s.replicator, s.proposer, s.mover = newReplicator(s), newProposer(s), newMover(s)
 	s.repairer = newRepairer(s)
+	s.windows = newWindows(s)
 	s.truncator = &truncator{s: s, wake: make(chan struct{}, 1)}
 	s.newTopics.assign, s.newTopics.inTouch = s.replicator.assign, cfg.InTouch
 	s.loads = &loadReporter{s: s, wake: make(chan struct{}, 1)}

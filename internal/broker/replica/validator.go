@@ -30,6 +30,7 @@ func (v *validator) prepare(e *Produced, opts *commitlog.Options, o *AppendOptio
 	}
 	e.RecordErrors = nil
 	e.Converted = false
+	e.Dropped = 0
 	if o.Internal {
 		return
 	}

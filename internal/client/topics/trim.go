@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
@@ -17,6 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/tiers"
 	"github.com/klamm/klamm/internal/foundation/text"
+	"github.com/klamm/klamm/internal/protocol/dedup"
 )
 
 // Trim says where the logs of a topic are to start.
@@ -168,11 +171,27 @@ func DeleteRecords(ctx context.Context, cl *client.Client, deletions []Partition
 		switch {
 		case c.Records == 0:
 		case got.Err != nil:
-			fails = append(fails, failure.Wrap(got.Err, "could not delete records of partition %d of topic %s", c.Partition,
-				c.Topic))
+			fails = append(fails, deletionFailure(ctx, cl, c, got.Err))
 		default:
 			made = append(made, c)
 		}
 	}
 	return made, fails
+}
+
+// deletionFailure explains why a partition's records were not deleted. The response has only a code.
+func deletionFailure(ctx context.Context, cl *client.Client, c PartitionTrim, err error) *failure.Error {
+	f := failure.Wrap(err, "could not delete records of partition %d of topic %s", c.Partition, c.Topic)
+	if !errors.Is(err, kerr.PolicyViolation) {
+		return f
+	}
+
+	query := settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{c.Topic}, Keys: []string{dedup.KeyWindow}}
+	if window := settings.Describe(ctx, cl, query)[c.Topic].Value(dedup.KeyWindow); window != "" && window != "0" {
+		f.What = fmt.Sprintf("could not delete all those records of partition %d of topic %s", c.Partition, c.Topic)
+		f.Why = fmt.Sprintf("it keeps its records from the oldest id within %s=%s on, to recognize duplicates; "+
+			"those before it were deleted", dedup.KeyWindow, window)
+		f.Try = fmt.Sprintf("again after the window, or: klamm topic alter %s --set %s=0", c.Topic, dedup.KeyWindow)
+	}
+	return f
 }

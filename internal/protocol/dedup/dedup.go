@@ -18,8 +18,8 @@ const (
 )
 
 const (
-	// MaxWindow is the greatest value of KeyWindow: 30 days. Leaders keep an id's time in 32 bits, which are enough for 49.
-	MaxWindow = 30 * 24 * 3600 * 1000
+	// MaxWindow is the greatest value of KeyWindow: 14 days. Leaders keep an id's time in 32 bits, which must hold three windows.
+	MaxWindow = 14 * 24 * 3600 * 1000
 	// DefaultMaxIDs is the default of KeyMaxIDs.
 	DefaultMaxIDs = 1_000_000
 	// mostIDs is the greatest value of KeyMaxIDs.

@@ -7,7 +7,10 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/fetch"
@@ -65,6 +68,8 @@ type session struct {
 	nextRound time.Time
 	trimAt    time.Time // zero if there is nothing to trim
 	nextLoads int64
+	// isKept says that the brokers have kept delivered records, because their ids are within klamm.dedup.window.ms.
+	isKept atomic.Bool
 
 	// aside says why a record was last set aside. That is a problem until its next attempt has had its time.
 	aside      error
@@ -277,6 +282,9 @@ func (s *session) renew(ctx context.Context, p *partition, old []message) error 
 
 // trim removes the records before the checkpoints, in the background.
 func (s *session) trim(ctx context.Context) {
+	if s.trimAt.IsZero() && s.isKept.Swap(false) {
+		s.trimAt = time.Now().Add(trimInterval)
+	}
 	if s.trimAt.IsZero() || time.Now().Before(s.trimAt) {
 		return
 	}
@@ -284,7 +292,10 @@ func (s *session) trim(ctx context.Context) {
 	s.trimAt = time.Time{}
 	checkpoints := checkpointsOf(s.partitions)
 	s.background.Go(func() {
-		if err := s.store.trim(ctx, checkpoints); err != nil && ctx.Err() == nil {
+		switch err := s.store.trim(ctx, checkpoints); {
+		case errors.Is(err, kerr.PolicyViolation):
+			s.isKept.Store(true)
+		case err != nil && ctx.Err() == nil:
 			s.logger.Warn("delivered records could not be removed from a delay topic", "event", "delay_trim_failed", "error", err)
 		}
 	})

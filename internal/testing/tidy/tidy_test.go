@@ -18,7 +18,7 @@ const root = "../../.."
 // machines are the packages that only decide and apply, without side effects.
 var machines = []string{
 	"placement", "security/quota", "cluster/controller", "broker/group", "broker/isr", "broker/machine", "broker/share",
-	"broker/replica/lifecycle", "broker/sharestate", "broker/txn", "service/mirror/handover",
+	"broker/replica/idset", "broker/replica/lifecycle", "broker/sharestate", "broker/txn", "service/mirror/handover",
 }
 
 func TestMachinesHaveNoClockGoroutineOrLock(t *testing.T) {
