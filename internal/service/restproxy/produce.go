@@ -31,6 +31,10 @@ func produceV2(q *request) (any, error) {
 	if err := q.refuseSchedule(); err != nil {
 		return nil, err
 	}
+	key, err := q.idempotencyKey()
+	if err != nil {
+		return nil, err
+	}
 
 	body, err := service.ReadBody(q.Request, maxBodyBytes)
 	if err != nil {
@@ -41,6 +45,11 @@ func produceV2(q *request) (any, error) {
 		return nil, err
 	}
 
+	for i, r := range e.records {
+		if err := key.apply(q.Context(), r, i+1); err != nil {
+			return nil, err
+		}
+	}
 	if text := q.PathValue("partition"); text != "" {
 		if err := sendAllTo(e.records, text); err != nil {
 			return nil, err

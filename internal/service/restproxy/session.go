@@ -41,6 +41,7 @@ type session struct {
 	client    *client.Client
 	producer  *client.Client
 	written   sync.Map // has the names of the topics that offer has found
+	windows   sync.Map // has the time at which requireWindow has last found a topic's window
 	clusterID atomic.Pointer[string]
 	schemas   atomic.Pointer[schemas]
 	keyCodecs keyCodecs

@@ -16,6 +16,7 @@ import (
 
 	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
 // pingInterval is how often a WebSocket checks that its client is still there.
@@ -43,6 +44,10 @@ type command struct {
 func serveSocket(q *request) (any, error) {
 	if !strings.EqualFold(q.Header.Get("Upgrade"), "websocket") {
 		return nil, refuse(http.StatusUpgradeRequired, "this route is a WebSocket; for plain HTTP, use /topics/TOPIC/events")
+	}
+	if len(q.Header.Values(headerIdempotencyKey)) > 0 {
+		return nil, invalid("%s is for one request, and a WebSocket has many; put %s in each record's headers",
+			headerIdempotencyKey, queue.HeaderID)
 	}
 	query, f, err := q.streamQuery("group", "max_records")
 	if err != nil {

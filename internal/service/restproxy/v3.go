@@ -70,6 +70,7 @@ type summaryV3 struct {
 // upload is a record on its way through a request of v3.
 type upload struct {
 	json    json.RawMessage
+	number  int // in the request, from 1
 	account *budget.Account
 	result  resultV3
 	err     error
@@ -92,6 +93,10 @@ func produceV3(q *request) (any, error) {
 		return nil, err
 	}
 	if err := q.refuseSchedule(); err != nil {
+		return nil, err
+	}
+	key, err := q.idempotencyKey()
+	if err != nil {
 		return nil, err
 	}
 
@@ -121,7 +126,7 @@ func produceV3(q *request) (any, error) {
 			}
 			return answered{}, nil
 		}
-		q.produceUploads(ctx, batch)
+		q.produceUploads(ctx, batch, key)
 
 		// The failure of a request's only record is its status.
 		if first && len(batch) == 1 && batch[0].err != nil && q.ContentLength >= 0 {
@@ -129,7 +134,7 @@ func produceV3(q *request) (any, error) {
 			if len(more) == 0 {
 				return nil, batch[0].err
 			}
-			q.produceUploads(ctx, more)
+			q.produceUploads(ctx, more, key)
 			batch = append(batch, more...)
 		}
 
@@ -161,7 +166,7 @@ func (q *request) readUploads(ctx context.Context, control *http.ResponseControl
 
 		body := &meteredReader{source: q.Body}
 		decoder := json.NewDecoder(body)
-		for {
+		for number := 1; ; number++ {
 			_ = control.SetReadDeadline(time.Now().Add(uploadIdleTime)) // works on all our listeners
 			if ctx.Err() != nil {
 				return
@@ -171,6 +176,7 @@ func (q *request) readUploads(ctx context.Context, control *http.ResponseControl
 			if u == nil {
 				return
 			}
+			u.number = number
 			malformed := u.err != nil
 			uploads <- u
 			if malformed {
@@ -248,7 +254,7 @@ func (m *meteredReader) Read(p []byte) (int, error) {
 }
 
 // produceUploads sets the result or the error of uploads, and releases their memory.
-func (q *request) produceUploads(ctx context.Context, uploads []*upload) {
+func (q *request) produceUploads(ctx context.Context, uploads []*upload, key idempotencyKey) {
 	ctx, account := budget.Scope(ctx)
 	defer account.Close()
 	defer func() {
@@ -266,7 +272,7 @@ func (q *request) produceUploads(ctx context.Context, uploads []*upload) {
 	}
 	defer session.release()
 
-	converter := converterV3{request: q, session: session, encoders: map[encoderKey]encoder{}}
+	converter := converterV3{request: q, session: session, key: key, encoders: map[encoderKey]encoder{}}
 	var batch []*kgo.Record
 	var valid []*upload
 	for _, u := range uploads {
@@ -311,6 +317,7 @@ func reportUploads(uploads []*upload) (lines []byte) {
 type converterV3 struct {
 	request  *request
 	session  *session
+	key      idempotencyKey
 	encoders map[encoderKey]encoder
 }
 
@@ -347,6 +354,9 @@ func (c converterV3) record(ctx context.Context, u *upload) (*kgo.Record, error)
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.Name, Value: h.Value})
 	}
 	if err := c.request.addURLParts(ctx, r); err != nil {
+		return nil, err
+	}
+	if err := c.key.apply(ctx, r, u.number); err != nil {
 		return nil, err
 	}
 
