@@ -68,6 +68,24 @@ func TestPropertiesAndHeadersBecomeHeaders(t *testing.T) {
 	}
 }
 
+func TestAnIDAndAnExpirationBecomeThoseOfAJob(t *testing.T) {
+	for want, d := range map[string]*amqp.Delivery{
+		"":                            {Expiration: "0"},
+		"x-message-id=7;":             {MessageId: "7"},
+		"x-message-id=7;x-ttl=60000;": {MessageId: "7", Expiration: "60000"},
+	} {
+		got := ""
+		for _, h := range record("t", delivery{from: &subscription{}, Delivery: d}).Headers {
+			if text, _ := connectjson.Payload(h.Schema, h.Value); strings.HasPrefix(h.Key, "x-") {
+				got += h.Key + "=" + string(text) + ";"
+			}
+		}
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func bodies(texts ...string) (records []connect.Record) {
 	for _, text := range texts {
 		records = append(records, connect.Record{Value: text})

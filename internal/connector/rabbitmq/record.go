@@ -4,10 +4,12 @@ import (
 	"maps"
 	"math/big"
 	"slices"
+	"strconv"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
 var (
@@ -43,6 +45,7 @@ func record(topic string, d delivery) connect.Record {
 	for _, name := range slices.Sorted(maps.Keys(d.Headers)) {
 		headers = append(headers, connect.Header{Key: "rabbitmq.headers." + name, Value: fieldValue(d.Headers[name])})
 	}
+	headers = append(headers, jobHeaders(d.Delivery)...)
 	body := d.Body
 	if body == nil { // it would be a tombstone
 		body = []byte{}
@@ -56,6 +59,20 @@ func record(topic string, d delivery) connect.Record {
 		Headers:         headers,
 		SourcePartition: d.from.partition,
 	}
+}
+
+// jobHeaders returns the headers with which Klamm does what a message's properties ask for. A topic with a window then drops
+// the messages that RabbitMQ delivers again, and a queue lets jobs expire. Their time to live begins anew, so never ends early.
+func jobHeaders(d *amqp.Delivery) (headers []connect.Header) {
+	if d.MessageId != "" {
+		headers = append(headers, connect.Header{Key: queue.HeaderID, Value: d.MessageId})
+	}
+
+	// With 0, RabbitMQ delivers a message at once or never, and it has just done that.
+	if ttl, err := strconv.ParseInt(d.Expiration, 10, 64); err == nil && ttl > 0 && ttl <= queue.MaxTTL {
+		headers = append(headers, connect.Header{Key: queue.HeaderTTL, Value: ttl})
+	}
+	return headers
 }
 
 func orNull[T comparable](value T) any {
