@@ -39,6 +39,7 @@
 //   - scrubs: has brokers check their segments for damage
 //   - settings: reads and changes the settings of topics, brokers and loggers
 //   - queues: sets up job queues, counts their jobs, and works on them
+//   - schedules: lists, adds and removes the schedules of job queues
 //   - shares: describes share groups
 //   - standby: truncates mirror topics for a failover, and begins a new incarnation of the cluster
 //   - statelog: keeps a service's state in a compacted topic, which any instance writes after fencing the others

@@ -16,6 +16,7 @@
 //   - queue: what brokers and clients share about job queues: keys, the ids and expiry of jobs, and their counts
 //   - dedup: what they share about topics that accept each id once
 //   - delay: what brokers, the scheduler and clients share about delay topics: keys, headers and the checkpoint
+//   - recurring: the schedules in a queue's delay topic: their headers, their state and their times
 //     (checkpoint.go)
 //   - mirroring: what brokers and the mirror share: the keys of a mirror topic, and the append that keeps offsets
 //     (mirroring.go)

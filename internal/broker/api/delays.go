@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/releases"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
@@ -45,6 +46,7 @@ type delayTopic struct {
 	maxDelay       int64 // in milliseconds
 	targetMaxBytes int   // 0 means no limit
 	targetNeedsKey bool
+	takesSchedules bool         // no node of 0.7 can run a scheduler
 	owner          string       // empty if none is on record
 	warned         *atomic.Bool // about the missing owner
 }
@@ -179,6 +181,7 @@ func (d *DelayTopics) describe(image *metadata.Image, name string) (delayTopic, 
 		owner:    strings.TrimSpace(configs[delay.KeyOwner]),
 	}
 	t.FeedsQueue = queue.IsQueue(image.Config(metadata.TopicResource, target))
+	t.takesSchedules = image.Feature(releases.Feature) >= releases.Level08
 	if limit, err := strconv.ParseInt(strings.TrimSpace(configs[delay.KeyMaxDelay]), 10, 64); err == nil {
 		t.maxDelay = limit
 	}
@@ -208,7 +211,7 @@ func (d *DelayTopics) find(name string) (t delayTopic, ok bool) {
 
 // checkBatch notes the invalid records in produced.
 func (t delayTopic) checkBatch(p *replica.Partition, produced *replica.Produced, codecs *record.Codecs, now int64) error {
-	return checkEach(p, produced, codecs, func(r *record.Record) error { return t.checkRecord(r, now) })
+	return checkEach(p, produced, codecs, func(r *record.Record) error { return t.checkRecord(p, r, now) })
 }
 
 // checkEach notes the records that check refuses in produced.
@@ -230,7 +233,7 @@ func checkEach(p *replica.Partition, produced *replica.Produced, codecs *record.
 	return refuseInvalid(p, produced)
 }
 
-func (t delayTopic) checkRecord(r *record.Record, now int64) error {
+func (t delayTopic) checkRecord(p *replica.Partition, r *record.Record, now int64) error {
 	if t.targetNeedsKey && r.Key == nil {
 		return errors.New("it has no key, which the compacted topic " + t.Target + " needs")
 	}
@@ -245,6 +248,10 @@ func (t delayTopic) checkRecord(r *record.Record, now int64) error {
 		if err := checkTTL(r); err != nil {
 			return err
 		}
+	}
+
+	if headers, is := scheduleOf(r); is {
+		return t.checkSchedule(r, headers, p.Index(), p.Options().MaxMessageBytes)
 	}
 
 	var schedule delay.Schedule

@@ -1,26 +1,21 @@
 package delays
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/kafka/mirrored"
-	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/recurring"
 )
 
 const (
@@ -49,6 +44,10 @@ type Pending struct {
 	Complete bool `json:"complete"`
 	// Next has the records that are due first.
 	Next []Record `json:"next"`
+	// Schedules counts the schedules of the target. They are no pending records. It is 0 if the time ran out.
+	Schedules int `json:"schedules"`
+
+	scheduleLate time.Duration // how long a run has been due
 }
 
 // Record is a pending record.
@@ -112,63 +111,89 @@ func FindPending(ctx context.Context, cl *client.Client, name string, o PendingO
 // pendingSearch is one run of FindPending.
 type pendingSearch struct {
 	Pending
-	options     PendingOptions
-	now         time.Time
-	checkpoints []delay.Checkpoint
-	lastDue     int64
+	options      PendingOptions
+	now          time.Time
+	checkpoints  []delay.Checkpoint
+	lastDue      int64
+	began        time.Time
+	hasSchedules bool
 }
 
 // read reads each partition up to where it ended at first.
 func (s *pendingSearch) read(ctx context.Context, cl *client.Client) error {
-	ctx, account := budget.Scope(ctx)
-	defer account.Close()
-	if pool := account.Pool(); pool != nil {
-		if err := account.Await(ctx, "the pending records", min(fetch.ReaderMemory, pool.Limit()/4)); err != nil {
+	reader, err := NewReader(ctx, cl, s.Topic)
+	if err != nil {
+		return err
+	}
+	defer reader.Close()
+
+	s.began = time.Now()
+	for partition := range min(reader.Partitions(), int32(len(s.checkpoints))) {
+		s.hasSchedules = s.hasSchedules || s.checkpoints[partition].HasSchedules
+		if isWhole, err := s.readFrom(ctx, reader, partition, s.checkpoints[partition].Start, s.add); !isWhole {
 			return err
 		}
 	}
 
-	reader := fetch.NewReader(cl.Timeout)
-	if err := findLeaders(ctx, cl, reader, s.Topic); err != nil {
-		return err
+	s.Complete = true
+	if !s.hasSchedules {
+		return nil
 	}
+	return s.readSchedules(ctx, reader)
+}
 
-	began := time.Now()
-	for partition := range min(reader.Partitions(), int32(len(s.checkpoints))) {
-		reader.Seek(partition, s.checkpoints[partition].Start)
+// readFrom reads one partition, and reports whether it has reached the end in time.
+func (s *pendingSearch) readFrom(ctx context.Context, reader *Reader, partition int32, offset int64,
+	visit func(*kgo.Record) error) (isWhole bool, err error) {
+	reader.Seek(partition, offset)
+	for end := int64(-1); end < 0 || reader.Offset(partition) < end; {
+		if s.options.ReadFor > 0 && time.Since(s.began) > s.options.ReadFor {
+			return false, nil
+		}
 
-		for end := int64(-1); end < 0 || reader.Offset(partition) < end; {
-			if s.options.ReadFor > 0 && time.Since(began) > s.options.ReadFor {
-				return nil
-			}
-
-			var malformed error
-			err := reader.Fetch(ctx, cl.Client, []int32{partition}, 0, func(_ int32, batch fetch.Batch) {
-				if end < 0 {
-					end = batch.End
-				}
-				for _, r := range batch.Records {
-					malformed = cmp.Or(malformed, s.add(r))
-				}
-			})
-			if trimmed, ok := errors.AsType[*fetch.TrimmedError](err); ok {
-				reader.Seek(partition, trimmed.Start)
-				err = findLeaders(ctx, cl, reader, s.Topic) // the reader forgets a leader after any error
-			}
-			if err := cmp.Or(err, malformed); err != nil {
-				return err
-			}
+		switch last, err := reader.Read(ctx, partition, visit); {
+		case IsTrimmed(err):
+		case err != nil:
+			return false, err
+		case end < 0:
+			end = last.End
 		}
 	}
 
-	s.Complete = true
+	return true, nil
+}
+
+// readSchedules comes last, because it has to read delivered records too.
+func (s *pendingSearch) readSchedules(ctx context.Context, reader *Reader) error {
+	table := recurring.Table{}
+	isWhole, err := s.readFrom(ctx, reader, recurring.Partition, 0, func(r *kgo.Record) (err error) {
+		if IsSchedule(r) {
+			_, err = ApplySchedule(table, r)
+		}
+		return err
+	})
+	if !isWhole {
+		return err
+	}
+
+	s.Schedules = len(table)
+	for _, schedule := range table {
+		if schedule.Err == nil {
+			s.scheduleLate = max(s.scheduleLate, s.now.Sub(time.UnixMilli(schedule.Next)))
+		}
+	}
 	return nil
 }
 
 func (s *pendingSearch) add(r *kgo.Record) error {
+	if IsSchedule(r) {
+		s.hasSchedules = true
+		return nil
+	}
+
 	position, err := PositionOf(r)
 	if err != nil {
-		return fmt.Errorf("offset %d of partition %d: %w", r.Offset, r.Partition, err)
+		return err
 	}
 	if s.checkpoints[r.Partition].Covers(position) {
 		return nil
@@ -196,8 +221,8 @@ func (s *pendingSearch) add(r *kgo.Record) error {
 		DueInSeconds: dueIn.Round(time.Millisecond).Seconds(),
 		Partition:    r.Partition,
 		Offset:       r.Offset,
-		Key:          excerpt(r.Key),
-		Value:        excerpt(r.Value),
+		Key:          Excerpt(r.Key),
+		Value:        Excerpt(r.Value),
 		position:     position,
 	})
 	s.Next = s.Next[:min(len(s.Next), s.options.Limit)]
@@ -216,24 +241,8 @@ func PositionOf(r *kgo.Record) (delay.Position, error) {
 	return delay.Position{Due: schedule.Due(r.Timestamp.UnixMilli()), Offset: r.Offset}, nil
 }
 
-func findLeaders(ctx context.Context, cl *client.Client, reader *fetch.Reader, topic string) error {
-	q := kmsg.NewPtrMetadataRequest()
-	q.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
-	resp, err := q.RequestWith(ctx, cl)
-	if err != nil {
-		return err
-	}
-	if len(resp.Topics) != 1 {
-		return kerr.UnknownTopicOrPartition
-	}
-	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
-		return err
-	}
-
-	return reader.Update(&resp.Topics[0])
-}
-
-func excerpt(data []byte) *string {
+// Excerpt returns the beginning of a key or a value as text, or nil for nil.
+func Excerpt(data []byte) *string {
 	if data == nil {
 		return nil
 	}

@@ -25,13 +25,13 @@ func Sample(ctx context.Context, cl *client.Client, name string) (*Pending, erro
 	return FindPending(ctx, cl, name, PendingOptions{Limit: 1, ReadFor: sampleTime})
 }
 
-// Stall returns how long the first record has been due if that is more than StalledAfter, and otherwise 0.
+// Stall returns how long the first record or run of a schedule has been due if that is more than StalledAfter, and otherwise 0.
 func (p *Pending) Stall() time.Duration {
-	if len(p.Next) == 0 {
-		return 0
+	late := p.scheduleLate
+	if len(p.Next) > 0 {
+		late = max(late, time.Duration(-p.Next[0].DueInSeconds*float64(time.Second)))
 	}
 
-	late := time.Duration(-p.Next[0].DueInSeconds * float64(time.Second))
 	if late <= StalledAfter {
 		return 0
 	}

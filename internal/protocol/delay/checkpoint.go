@@ -8,8 +8,12 @@ import (
 	"strings"
 )
 
-// checkpointVersion begins the text of a checkpoint.
-const checkpointVersion = "klamm-delay/1"
+// One of these begins the text of a checkpoint. They differ in nothing else.
+const (
+	checkpointVersion = "klamm-delay/1"
+	// schedulesVersion stops a scheduler of 0.7, which would remove the schedules with the delivered records.
+	schedulesVersion = "klamm-delay/2"
+)
 
 // Position is a record's place in the order of delivery.
 type Position struct {
@@ -37,6 +41,8 @@ type Checkpoint struct {
 	Start int64
 	// Marks has more than one element only while the scheduler catches up, or after its clock has gone back.
 	Marks []Mark
+	// HasSchedules says that the partition has schedules, which may lie before Start. Advance does not keep it.
+	HasSchedules bool
 }
 
 // ParseCheckpoint reads a committed offset and its metadata. An offset that an operator has set has no metadata, and makes all
@@ -47,7 +53,9 @@ func ParseCheckpoint(offset int64, metadata string) (Checkpoint, error) {
 	if len(fields) == 0 {
 		return c, nil
 	}
-	if fields[0] != checkpointVersion {
+
+	c.HasSchedules = fields[0] == schedulesVersion
+	if fields[0] != checkpointVersion && !c.HasSchedules {
 		return Checkpoint{}, fmt.Errorf("the checkpoint %.80q is not in the format %s; if a newer release wrote it, "+
 			"use that release",
 			metadata, checkpointVersion)
@@ -67,6 +75,10 @@ func ParseCheckpoint(offset int64, metadata string) (Checkpoint, error) {
 // Metadata returns the text that is committed with Start.
 func (c Checkpoint) Metadata() string {
 	fields := []string{checkpointVersion}
+	if c.HasSchedules {
+		fields[0] = schedulesVersion
+	}
+
 	for _, m := range c.Marks {
 		fields = append(fields, m.text())
 	}

@@ -67,7 +67,7 @@ func TestTheStoredFormOfACheckpointStays(t *testing.T) {
 		t.Errorf("without a commit: %+v, %v", got, err)
 	}
 
-	for _, bad := range []string{"klamm-delay/2 1:2:3", "klamm-delay/1 1:2", "klamm-delay/1 1:2:3:4", "klamm-delay/1 1:2:x",
+	for _, bad := range []string{"klamm-delay/3 1:2:3", "klamm-delay/1 1:2", "klamm-delay/1 1:2:3:4", "klamm-delay/1 1:2:x",
 		"note"} {
 		if got, err := ParseCheckpoint(0, bad); err == nil {
 			t.Errorf("%q is read as %+v", bad, got)

@@ -90,28 +90,12 @@ func (l *loader) readSome(ctx context.Context, leader *kgo.Broker, partition int
 	l.turns <- struct{}{}
 	defer func() { <-l.turns }()
 
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-
-	probe := fetch.Probe{
-		Topic:     l.topic,
-		Partition: partition,
-		Offset:    entries[0].offset,
-		MaxBytes:  usefulBytes(entries),
-		Wait:      loadWait,
-	}
-	data, err := probe.Send(ctx, leader)
-	if err == nil {
-		err = kerr.ErrorForCode(data.ErrorCode)
-	}
-	if errors.Is(err, kerr.OffsetOutOfRange) {
-		return nil, fmt.Errorf("offset %d: %w", probe.Offset, errGone)
-	}
+	batches, err := l.fetch(ctx, leader, partition, entries[0].offset, usefulBytes(entries))
 	if err != nil {
 		return nil, err
 	}
 
-	for rest := data.RecordBatches; len(found) < len(entries) && hasBatch(rest); {
+	for rest := batches; len(found) < len(entries) && hasBatch(rest); {
 		var batch record.Batch
 		if batch, rest, err = record.Next(rest); err != nil {
 			return nil, err
@@ -125,6 +109,80 @@ func (l *loader) readSome(ctx context.Context, leader *kgo.Broker, partition int
 	}
 
 	return found, nil
+}
+
+// each passes the records from one offset to before another to visit, also those of open and aborted transactions. It tries once.
+func (l *loader) each(ctx context.Context, partition int32, from, to int64, visit func(*kgo.Record)) error {
+	leader, err := l.leader(ctx, partition)
+	if err != nil {
+		return err
+	}
+
+	l.turns <- struct{}{}
+	defer func() { <-l.turns }()
+
+	for from < to {
+		rest, err := l.fetch(ctx, leader, partition, from, maxLoadBytes)
+		if err != nil {
+			return err
+		}
+		if !hasBatch(rest) {
+			return kerr.OffsetNotAvailable
+		}
+
+		for from < to && hasBatch(rest) {
+			var batch record.Batch
+			if batch, rest, err = record.Next(rest); err != nil {
+				return err
+			}
+			if err := l.eachIn(batch, from, to, visit); err != nil {
+				return err
+			}
+			from = batch.LastOffset() + 1
+		}
+	}
+
+	return nil
+}
+
+func (l *loader) eachIn(batch record.Batch, from, to int64, visit func(*kgo.Record)) error {
+	if err := batch.Check(); err != nil {
+		return err
+	}
+
+	it := batch.Iter(l.codecs, math.MaxInt32) // the broker has limited its size
+	defer it.Close()
+
+	var r record.Record
+	var converted kgo.Record
+	for it.Next(&r) {
+		if from <= r.Offset && r.Offset < to {
+			convert(&converted, &r)
+			visit(&converted)
+		}
+	}
+
+	return it.Err()
+}
+
+// fetch returns the batches from an offset on. The last one may be incomplete.
+func (l *loader) fetch(ctx context.Context, leader *kgo.Broker, partition int32, offset int64, maxBytes int32) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+
+	probe := fetch.Probe{Topic: l.topic, Partition: partition, Offset: offset, MaxBytes: maxBytes, Wait: loadWait}
+	data, err := probe.Send(ctx, leader)
+	if err == nil {
+		err = kerr.ErrorForCode(data.ErrorCode)
+	}
+	if errors.Is(err, kerr.OffsetOutOfRange) {
+		return nil, fmt.Errorf("offset %d: %w", offset, errGone)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	return data.RecordBatches, nil
 }
 
 // pick adds the records of a batch that belong to the next entries. found has the records of the entries before those.

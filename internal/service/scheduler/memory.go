@@ -3,7 +3,6 @@ package scheduler
 import (
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/klamm/klamm/internal/process/budget"
 )
@@ -25,6 +24,8 @@ type memory struct {
 	limit  int64
 	topics atomic.Int64
 	scans  chan struct{} // holds a value for each scan
+	// replays holds a value for each session that reads the schedules before its checkpoint.
+	replays chan struct{}
 
 	mu   sync.Mutex // guards used
 	used int64
@@ -32,6 +33,7 @@ type memory struct {
 
 func newMemory(pool *budget.Pool) *memory {
 	m := &memory{pool: pool, limit: maxMemory, scans: make(chan struct{}, concurrentScans)}
+	m.replays = make(chan struct{}, concurrentScans)
 	if pool != nil {
 		m.limit = min(m.limit, pool.Limit()/budgetShare)
 	}
@@ -88,10 +90,16 @@ func (c *claim) close() {
 
 // claimMemory makes the claim cover the ready records and the loads, and reports whether there was room.
 func (s *session) claimMemory() bool {
-	now := time.Now().UnixMilli()
+	now := s.now().UnixMilli()
 	limit := s.memory.limit / 2 // the rest is for topics with records that are due
 
 	var contents, responses int
+	if s.scheduling.bytes > 0 {
+		contents = 2 * s.scheduling.bytes // a copy and a job
+		responses = loaderBytes
+		limit = s.memory.limit
+	}
+
 	for _, p := range s.partitions {
 		contents += p.readyBytes
 		if p.load != nil {
@@ -128,5 +136,5 @@ func (s *session) awaitMemory() {
 	}
 
 	s.claimOrEvict()
-	s.nextLoads = time.Now().Add(memoryPause).UnixMilli()
+	s.nextLoads = s.now().Add(memoryPause).UnixMilli()
 }

@@ -16,7 +16,7 @@ import (
 
 // What a message and each of its headers take in memory, besides their bytes.
 const (
-	messageOverhead = 104
+	messageOverhead = 112
 	headerOverhead  = 48
 )
 
@@ -27,14 +27,18 @@ type message struct {
 	headers          []kgo.RecordHeader // without the schedule's headers
 	refusedDue       int64              // see delays.RefusedDue
 	appended         int64
+	hasTime          bool // the record has a header that says when it is due
 }
 
 // entryOf returns the entry of a record in a delay topic. Brokers refuse malformed headers, so an error means that the topic is
-// not what it seems.
+// not what it seems. The entry of a schedule has the time of its append.
 func entryOf(r *kgo.Record) (entry, error) {
-	position, err := delays.PositionOf(r)
-	if err != nil {
-		return entry{}, err
+	position := delay.Position{Due: min(max(r.Timestamp.UnixMilli(), 0), delay.MaxDue), Offset: r.Offset}
+	if !delays.IsSchedule(r) {
+		var err error
+		if position, err = delays.PositionOf(r); err != nil {
+			return entry{}, err
+		}
 	}
 
 	size := messageOverhead + len(r.Key) + len(r.Value)
@@ -53,6 +57,8 @@ func newMessage(e entry, r *kgo.Record) message {
 	for _, h := range r.Headers {
 		if !delay.IsHeader(h.Key) {
 			m.headers = append(m.headers, kgo.RecordHeader{Key: h.Key, Value: bytes.Clone(h.Value)})
+		} else {
+			m.hasTime = true
 		}
 	}
 
@@ -70,7 +76,7 @@ func (m message) delivery(topic delay.Topic, partition int32) *kgo.Record {
 	// A job that a worker has sent again with a new delay still has the due time of its last one.
 	key := jobqueue.DueHeader(topic.Target)
 	r.Headers = slices.DeleteFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == key })
-	r.Headers = append(r.Headers, timeHeader(key, m.firstDue()))
+	r.Headers = append(r.Headers, timeHeader(key, m.firstDue(topic)))
 	return r
 }
 
@@ -85,7 +91,7 @@ func (m message) renewal(topic delay.Topic, partition int32) *kgo.Record {
 func (m message) retry(topic delay.Topic, partition int32, at time.Time) *kgo.Record {
 	r := m.record(topic, partition)
 	r.Headers = append(r.Headers,
-		timeHeader(delay.HeaderDeliverAt, at.UnixMilli()), timeHeader(delay.HeaderRefused, m.firstDue()))
+		timeHeader(delay.HeaderDeliverAt, at.UnixMilli()), timeHeader(delay.HeaderRefused, m.firstDue(topic)))
 	return r
 }
 
@@ -106,8 +112,19 @@ func (m message) record(topic delay.Topic, partition int32) *kgo.Record {
 	return r
 }
 
-// firstDue returns when the record's producer wanted it delivered.
-func (m message) firstDue() int64 { return cmp.Or(m.refusedDue, m.due()) }
+// firstDue returns when the record's producer wanted it delivered. The job of a schedule has no delay, and says that itself.
+func (m message) firstDue(topic delay.Topic) int64 {
+	if !m.hasTime && topic.FeedsQueue {
+		key := jobqueue.DueHeader(topic.Target)
+		if i := slices.IndexFunc(m.headers, func(h kgo.RecordHeader) bool { return h.Key == key }); i >= 0 {
+			if due, err := strconv.ParseInt(string(m.headers[i].Value), 10, 64); err == nil && due > 0 && due <= delay.MaxDue {
+				return due
+			}
+		}
+	}
+
+	return cmp.Or(m.refusedDue, m.due())
+}
 
 func timeHeader(key string, millis int64) kgo.RecordHeader {
 	return kgo.RecordHeader{Key: key, Value: strconv.AppendInt(nil, millis, 10)}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/foundation/config"
@@ -31,6 +32,8 @@ type Options struct {
 	// AwaitTopics returns the delay topics, sorted by name, once they differ from known. If it is nil, the scheduler asks the
 	// brokers every few seconds.
 	AwaitTopics func(ctx context.Context, known []delay.Topic) ([]delay.Topic, error)
+	// Now returns the time of day, so that a test can make it jump. If it is nil, that is time.Now.
+	Now func() time.Time
 }
 
 func newOptions() *Options {

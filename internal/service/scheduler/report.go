@@ -38,7 +38,7 @@ func (w *worker) job() reports.Job {
 	nextDue := w.current.nextDue
 	w.mu.Unlock()
 	if nextDue != 0 {
-		job.LagMs = max(time.Now().UnixMilli()-nextDue, 0)
+		job.LagMs = max(w.now().UnixMilli()-nextDue, 0)
 	}
 
 	if w.problem() != nil {

@@ -29,7 +29,7 @@ type shipment struct {
 // round delivers the records that are due, in one transaction. A refusal does not abort it, because readers of
 // uncommitted records would get the others again and again.
 func (s *session) round(ctx context.Context) error {
-	began := time.Now()
+	began := s.now()
 	if began.Before(s.nextRound) {
 		return nil
 	}
@@ -56,7 +56,7 @@ func (s *session) round(ctx context.Context) error {
 	}
 
 	if delivered > 0 {
-		s.metrics.delivered(delivered, time.Since(time.UnixMilli(firstDue)))
+		s.metrics.delivered(delivered, s.now().Sub(time.UnixMilli(firstDue)))
 	}
 	cadence.Wake(s.news) // the scheduler may have room again
 
@@ -163,8 +163,8 @@ func (s *session) setAside(ctx context.Context, sh *shipment, cause error) error
 	m := sh.rest[0]
 	cause = fmt.Errorf("offset %d of partition %d: %w", m.offset, sh.index, cause)
 
-	late := time.Since(time.UnixMilli(m.firstDue()))
-	retryAt := time.Now().Add(min(max(late/4, minRefusedWait), maxRefusedWait))
+	late := s.now().Sub(time.UnixMilli(m.firstDue(s.topic)))
+	retryAt := s.now().Add(min(max(late/4, minRefusedWait), maxRefusedWait))
 	s.store.append(ctx, m.retry(s.topic, sh.index, retryAt))
 	if err := s.store.producer.Flush(ctx); err != nil {
 		return err
@@ -180,9 +180,14 @@ func (s *session) setAside(ctx context.Context, sh *shipment, cause error) error
 	}
 
 	sh.rest = sh.rest[1:]
-	s.aside = fmt.Errorf("%w; the record waits until the target takes it", cause)
-	s.asideUntil = max(s.asideUntil, retryAt.Add(lastRetry).UnixMilli())
+	s.noteAside(fmt.Errorf("%w; the record waits until the target takes it", cause), retryAt)
 	return nil
+}
+
+// noteAside reports why a record or a schedule waits, until its next attempt has had its time.
+func (s *session) noteAside(cause error, retryAt time.Time) {
+	s.aside = cause
+	s.asideUntil = max(s.asideUntil, retryAt.Add(lastRetry).UnixMilli())
 }
 
 // pause ends a shipment whose partition takes no records at the moment. It holds no memory while it waits.
@@ -192,5 +197,5 @@ func (s *session) pause(sh *shipment, cause error) {
 	sh.rest = nil
 
 	sh.refusal = cause
-	sh.pausedUntil = time.Now().Add(lastRetry).UnixMilli()
+	sh.pausedUntil = s.now().Add(lastRetry).UnixMilli()
 }

@@ -3,13 +3,14 @@ package scheduler
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/client/delays"
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/recurring"
 )
 
 // scan adds new records to the queues.
@@ -18,7 +19,7 @@ func (s *session) scan() error {
 	defer func() { <-s.memory.scans }()
 	defer s.claimOrEvict()
 
-	now := time.Now().UnixMilli()
+	now := s.now().UnixMilli()
 	entries := s.entries()
 	var added int64
 	for _, p := range s.partitions {
@@ -37,6 +38,11 @@ func (s *session) scanPartition(p *partition, now, entries, added int64) error {
 	before := p.len()
 	horizon := func() int64 { return s.horizon(added + int64(p.len()-before)) }
 
+	hasSchedules := p.index == recurring.Partition
+	if hasSchedules {
+		s.scheduling.caughtUp = false
+	}
+
 	if p.rescanAt() <= now {
 		p.again = s.fetcher.Open(s.source(), p.index, p.beginRescan(), s.news)
 		return nil
@@ -50,6 +56,10 @@ func (s *session) scanPartition(p *partition, now, entries, added int64) error {
 
 	if p.again != nil {
 		last := s.readResponse(p.again, func(r *kgo.Record) error {
+			if delays.IsSchedule(r) {
+				return nil
+			}
+
 			p.horizon = horizon()
 			return p.addAgain(r, now)
 		})
@@ -69,6 +79,10 @@ func (s *session) scanPartition(p *partition, now, entries, added int64) error {
 	}
 
 	last := s.readResponse(p.cursor, func(r *kgo.Record) error {
+		if delays.IsSchedule(r) {
+			return s.addSchedule(r)
+		}
+
 		p.horizon = horizon()
 		return p.add(r, now)
 	})
@@ -78,7 +92,19 @@ func (s *session) scanPartition(p *partition, now, entries, added int64) error {
 
 	p.skipTo(last.Next)
 	p.stall = last.Stall
+	if hasSchedules {
+		s.scheduling.scannedTo(last)
+	}
 	return nil
+}
+
+func (s *session) addSchedule(r *kgo.Record) error {
+	if r.Partition != recurring.Partition { // brokers refuse that
+		return fmt.Errorf("it is a schedule, and those belong in partition %d", recurring.Partition)
+	}
+
+	s.trimSoon() // it may have replaced the oldest record
+	return s.scheduling.add(r)
 }
 
 // readResponse reads to the end of a response, so that no decompressed batch stays in memory. It returns the last step.
@@ -122,7 +148,7 @@ func (s *session) entries() (n int64) {
 		n += int64(p.len())
 	}
 
-	return n
+	return n + scheduleEntries*int64(len(s.scheduling.schedules))
 }
 
 // reopen continues at the start of a partition that no longer has the checkpoint's offset. It returns other errors.
@@ -143,6 +169,9 @@ func (s *session) reopen(p *partition, err error) error {
 	}
 
 	s.restart(p, checkpoint)
+	if p.index == recurring.Partition {
+		s.scheduling = newScheduling()
+	}
 	return nil
 }
 

@@ -5,6 +5,8 @@
 // transaction that also commits a delay.Checkpoint. So readers of committed records get each record once, and a restart only has
 // to read the topic from its oldest pending record.
 //
+// The winner also runs the schedules that package protocol/recurring keeps in the topic. schedules.go describes how.
+//
 // Until a delay topic exists, a scheduler beside a node holds no connection and sets no timer.
 package scheduler
 
@@ -65,6 +67,9 @@ func New(o Options, env service.Env) (*Service, error) {
 
 	s := &Service{options: o, env: env, config: config, metrics: newMetrics(env.Metrics), memory: newMemory(env.Memory)}
 	s.options.MaxPending = s.memory.maxEntries(o.MaxPending)
+	if o.Now == nil {
+		s.options.Now = time.Now
+	}
 	if len(o.HTTP.Listeners) == 0 {
 		return s, nil
 	}
@@ -182,6 +187,7 @@ func (s *Service) start(ctx context.Context, topic delay.Topic) *runningWorker {
 		metrics: s.metrics.of(topic.Name),
 		total:   &s.pending,
 		memory:  s.memory,
+		now:     s.options.Now,
 	}}
 
 	w.running.Go(func() { w.run(ctx) })

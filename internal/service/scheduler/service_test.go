@@ -27,6 +27,7 @@ import (
 	"github.com/klamm/klamm/internal/kafka/kgotxn"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/recurring"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/testing/testcluster"
 )
@@ -50,6 +51,8 @@ type fixture struct {
 	due     map[string]time.Time
 	arrived map[string][]*kgo.Record
 	latest  time.Duration
+	// scheduled has the jobs of each schedule.
+	scheduled map[string][]*kgo.Record
 }
 
 func inBubble(t *testing.T, nodes int, test func(*testing.T, *fixture), config ...string) {
@@ -58,7 +61,7 @@ func inBubble(t *testing.T, nodes int, test func(*testing.T, *fixture), config .
 		config = append(config, "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
 			"group.initial.rebalance.delay.ms=0")
 		f := &fixture{Cluster: testcluster.Start(t, nodes, config...), t: t, due: map[string]time.Time{},
-			arrived: map[string][]*kgo.Record{}}
+			arrived: map[string][]*kgo.Record{}, scheduled: map[string][]*kgo.Record{}}
 		f.producer = f.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
 
 		clientConfig, err := client.NewConfig(f.properties(), nil)
@@ -190,6 +193,11 @@ func (f *fixture) send(records ...*kgo.Record) {
 func (f *fixture) receive(r *kgo.Record) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
+	if name := headerOf(r, recurring.HeaderName); name != "" {
+		f.scheduled[name] = append(f.scheduled[name], r)
+		return
+	}
 
 	value := string(r.Value)
 	due, expected := f.due[value]

@@ -15,6 +15,8 @@ import (
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/recurring"
 )
 
 const (
@@ -60,6 +62,7 @@ type session struct {
 	loader  *loader
 	claim   *claim
 
+	scheduling scheduling
 	partitions []*partition
 	news       chan struct{} // signals that a cursor has something
 	loads      chan loadResult
@@ -124,8 +127,9 @@ func (w *worker) deliver(ctx context.Context) error {
 			Memory:         w.memory.pool.Lease(budget.ReadAhead),
 			MaxWait:        scanWait,
 		}),
-		news:  make(chan struct{}, 1),
-		loads: make(chan loadResult, len(checkpoints)),
+		scheduling: newScheduling(),
+		news:       make(chan struct{}, 1),
+		loads:      make(chan loadResult, len(checkpoints)),
 	}
 	s.loader = newLoader(w.cl.Client, s.source())
 	for i, checkpoint := range checkpoints {
@@ -146,7 +150,11 @@ func (w *worker) deliver(ctx context.Context) error {
 	defer cancel()
 
 	s.background.Go(func() { s.fetcher.Run(ctx) })
-	s.trimAt = time.Now().Add(trimInterval) // the last session may have ended before it could
+	if err := s.readSchedules(ctx, checkpoints[recurring.Partition]); err != nil {
+		return err
+	}
+
+	s.trimSoon() // the last session may have ended before it could
 	return s.run(ctx)
 }
 
@@ -174,6 +182,9 @@ func (s *session) run(ctx context.Context) error {
 			err = s.round(ctx)
 		}
 		if err == nil {
+			err = s.runSchedules(ctx)
+		}
+		if err == nil {
 			err = s.checkErasuresIfDue(ctx)
 		}
 		if err != nil {
@@ -193,23 +204,33 @@ func (s *session) commit(ctx context.Context, changed []*partition, write func(c
 	if err := s.checkErasures(ctx); err != nil {
 		return err
 	}
-	if err := s.store.commit(ctx, changed, write); err != nil {
+
+	checkpoints := func() map[int32]delay.Checkpoint { return s.checkpointsOf(changed) }
+	if err := s.store.commit(ctx, write, checkpoints); err != nil {
 		return err
 	}
 
 	s.succeeded()
-	if s.trimAt.IsZero() {
-		s.trimAt = time.Now().Add(trimInterval)
+	s.trimSoon()
+	return nil
+}
+
+func (s *session) checkpointsOf(partitions []*partition) map[int32]delay.Checkpoint {
+	checkpoints := map[int32]delay.Checkpoint{}
+	for _, p := range partitions {
+		checkpoint := p.checkpoint
+		checkpoint.HasSchedules = p.index == recurring.Partition && len(s.scheduling.schedules) > 0
+		checkpoints[p.index] = checkpoint
 	}
 
-	return nil
+	return checkpoints
 }
 
 func (s *session) startLoads(ctx context.Context) {
 	// Memory goes to the partitions that have waited longest.
 	byUrgency := func(a, b *partition) int { return cmp.Compare(a.loadAt(), b.loadAt()) }
 	for _, p := range slices.SortedFunc(slices.Values(s.partitions), byUrgency) {
-		now := time.Now().UnixMilli()
+		now := s.now().UnixMilli()
 		if now < max(s.nextLoads, p.pausedUntil) {
 			continue
 		}
@@ -273,14 +294,20 @@ func (s *session) renew(ctx context.Context, p *partition, old []message) error 
 		return err
 	}
 	if err != nil {
-		s.renewAfter = time.Now().Add(renewPause).UnixMilli()
+		s.renewAfter = s.now().Add(renewPause).UnixMilli()
 		return fmt.Errorf("append old records again: %w", err)
 	}
 
 	return nil
 }
 
-// trim removes the records before the checkpoints, in the background.
+func (s *session) trimSoon() {
+	if s.trimAt.IsZero() {
+		s.trimAt = time.Now().Add(trimInterval)
+	}
+}
+
+// trim removes the records that neither a checkpoint nor a schedule needs, in the background.
 func (s *session) trim(ctx context.Context) {
 	if s.trimAt.IsZero() && s.isKept.Swap(false) {
 		s.trimAt = time.Now().Add(trimInterval)
@@ -290,9 +317,14 @@ func (s *session) trim(ctx context.Context) {
 	}
 
 	s.trimAt = time.Time{}
-	checkpoints := checkpointsOf(s.partitions)
+	starts := map[int32]int64{}
+	for _, p := range s.partitions {
+		starts[p.index] = p.checkpoint.Start
+	}
+	starts[recurring.Partition] = min(starts[recurring.Partition], s.scheduling.neededFrom())
+
 	s.background.Go(func() {
-		switch err := s.store.trim(ctx, checkpoints); {
+		switch err := s.store.trim(ctx, starts); {
 		case errors.Is(err, kerr.PolicyViolation):
 			s.isKept.Store(true)
 		case err != nil && ctx.Err() == nil:
@@ -303,8 +335,8 @@ func (s *session) trim(ctx context.Context) {
 
 // sleepTime returns how long nothing needs to be done, unless something arrives.
 func (s *session) sleepTime() time.Duration {
-	now := time.Now()
-	wake := now.Add(maxSleep).UnixMilli()
+	now := s.now()
+	wake := min(now.Add(maxSleep).UnixMilli(), s.turnAt())
 	nextRound := now.Add(s.nextRound.Sub(now)).UnixMilli() + 1
 	for _, p := range s.partitions {
 		work := min(max(p.loadAt(), s.nextLoads), max(p.deliverAt(), nextRound))
@@ -316,7 +348,7 @@ func (s *session) sleepTime() time.Duration {
 
 func (s *session) status() status {
 	st := status{active: true, entries: s.entries()}
-	if time.Now().UnixMilli() < s.asideUntil {
+	if s.now().UnixMilli() < s.asideUntil {
 		st.stall = s.aside
 	}
 
@@ -327,6 +359,14 @@ func (s *session) status() status {
 		}
 		if st.stall == nil {
 			st.stall = errors.Join(p.stall, p.loadFailure, p.refusal)
+		}
+	}
+
+	// Until the partition has been read, the schedules may be old copies, whose runs have been sent.
+	if all := s.scheduling.summarize(); s.scheduling.started {
+		st.stall = cmp.Or(st.stall, all.err)
+		if all.nextRun != never && (st.nextDue == 0 || all.nextRun < st.nextDue) {
+			st.nextDue = all.nextRun
 		}
 	}
 

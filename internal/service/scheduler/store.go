@@ -107,9 +107,10 @@ func (s *store) checkPartition(ctx context.Context, partition int32) error {
 		partition, s.topic.Target, s.topic.Partitions)
 }
 
-// commit calls write, and commits its records with the checkpoints that some partitions have then. After an error,
+// commit calls write, and commits its records with what checkpoints returns then. After an error,
 // they may or may not be committed.
-func (s *store) commit(ctx context.Context, changed []*partition, write func(context.Context) error) error {
+func (s *store) commit(ctx context.Context, write func(context.Context) error,
+	checkpoints func() map[int32]delay.Checkpoint) error {
 	limited, cancel := context.WithTimeout(ctx, transactionTimeout)
 	defer cancel()
 
@@ -132,7 +133,7 @@ func (s *store) commit(ctx context.Context, changed []*partition, write func(con
 		return nil
 	}
 
-	offsets := s.offsets(checkpointsOf(changed))
+	offsets := s.offsets(checkpoints())
 	retry := backoff.New(10*time.Millisecond, time.Second)
 	err := s.producer.AddOffsets(limited, offsets)
 	for (errclass.IsTransient(err) || errors.Is(err, kerr.ConcurrentTransactions)) && backoff.Sleep(limited, retry.Next()) {
@@ -162,12 +163,33 @@ func (s *store) offsets(checkpoints map[int32]delay.Checkpoint) produce.Offsets 
 	return produce.Offsets{Group: delay.Group(s.topic.Name), Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{topic}}
 }
 
-// trim removes the records before some checkpoints. It is safe for concurrent use.
-func (s *store) trim(ctx context.Context, checkpoints map[int32]delay.Checkpoint) error {
+// abort ends the transaction that a failed write of commit has left open. All its records must have been flushed.
+func (s *store) abort(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
+	defer cancel()
+
+	return s.producer.Abort(ctx)
+}
+
+// bounds returns the first offset of a partition, and its high watermark.
+func (s *store) bounds(ctx context.Context, partition int32) (start, end int64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
+	defer cancel()
+
+	if start, err = delays.ListOffset(ctx, s.cl, s.topic.Name, partition, delays.Earliest); err != nil {
+		return 0, 0, err
+	}
+
+	end, err = delays.ListOffset(ctx, s.cl, s.topic.Name, partition, delays.Latest)
+	return start, end, err
+}
+
+// trim removes the records before an offset in each partition. It is safe for concurrent use.
+func (s *store) trim(ctx context.Context, starts map[int32]int64) error {
 	var offsets kadm.Offsets
-	for index, checkpoint := range checkpoints {
-		if checkpoint.Start > 0 {
-			offsets.AddOffset(s.topic.Name, index, checkpoint.Start, -1)
+	for index, start := range starts {
+		if start > 0 {
+			offsets.AddOffset(s.topic.Name, index, start, -1)
 		}
 	}
 
@@ -187,13 +209,4 @@ func (s *store) close(ctx context.Context) {
 	}
 
 	s.producer.Close()
-}
-
-func checkpointsOf(partitions []*partition) map[int32]delay.Checkpoint {
-	checkpoints := map[int32]delay.Checkpoint{}
-	for _, p := range partitions {
-		checkpoints[p.index] = p.checkpoint
-	}
-
-	return checkpoints
 }

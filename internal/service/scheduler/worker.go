@@ -33,6 +33,7 @@ type worker struct {
 	metrics *topicMetrics
 	total   *atomic.Int64 // the entries of all workers
 	memory  *memory
+	now     func() time.Time // the time of day
 
 	cl *client.Client // for the group and for loads
 
@@ -161,7 +162,7 @@ func (w *worker) problem() *service.Problem {
 	defer w.mu.Unlock()
 
 	cause := errors.Join(w.failure, w.current.stall)
-	late := time.Since(time.UnixMilli(w.current.nextDue))
+	late := w.now().Sub(time.UnixMilli(w.current.nextDue))
 	switch {
 	case cause != nil:
 	case w.groupFailure != nil:
