@@ -8,7 +8,9 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/queues"
+	"github.com/klamm/klamm/internal/client/schedules"
 )
 
 func remove(a *app.App) *cobra.Command {
@@ -32,6 +34,9 @@ func remove(a *app.App) *cobra.Command {
 		}
 
 		a.Say("%s delete queue %s (%s; topics %s)", harm.Will(), d.Queue, jobsText(d), strings.Join(own, ", "))
+		if listing, _ := schedules.List(ctx, cl, d.Queue); len(listing.Items) > 0 { // the client may not be allowed to see them
+			a.Say("that removes %s too", humanize.Count(len(listing.Items), "schedule"))
+		}
 		if *harm.DryRun {
 			return nil
 		}

@@ -21,7 +21,7 @@ func Noun(a *app.App) *cobra.Command {
   echo 'welcome ada' | klamm queue send emails
   klamm queue work emails --parallel 4 -- ./send-email
   klamm queue list`,
-		list(a), describe(a), create(a), alter(a), send, work(a), pause(a), resume(a),
+		list(a), describe(a), create(a), alter(a), send, schedule(a), work(a), pause(a), resume(a),
 		dead(a), retry(a), discard(a), remove(a), restoreQueue(a))
 }
 

@@ -9,6 +9,8 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/delays"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/queues"
+	"github.com/klamm/klamm/internal/client/schedules"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/protocol/delay"
 )
@@ -30,6 +32,18 @@ func tellDelayLoss(ctx context.Context, a *app.App, cl *client.Client, doomed []
 	}
 }
 
+// tellScheduleLoss prints what removing records means for a delay topic with schedules. target is "" for other topics.
+func tellScheduleLoss(ctx context.Context, a *app.App, cl *client.Client, name, target string) {
+	if target == "" || name != queues.DelayTopic(target) {
+		return
+	}
+
+	if listing, _ := schedules.List(ctx, cl, target); len(listing.Items) > 0 { // the client may not be allowed to see them
+		a.Say("it has %s of queue %s; deleting the record of one removes it",
+			humanize.Count(len(listing.Items), "schedule"), target)
+	}
+}
+
 func pendingText(ctx context.Context, cl *client.Client, name string) string {
 	found, err := delays.Sample(ctx, cl, name)
 	if err != nil {
@@ -37,6 +51,9 @@ func pendingText(ctx context.Context, cl *client.Client, name string) string {
 	}
 
 	text := humanize.Count(found.Records, "pending record")
+	if found.Schedules > 0 {
+		text += " and " + humanize.Count(found.Schedules, "schedule")
+	}
 	if !found.Complete {
 		return "at least " + text
 	}

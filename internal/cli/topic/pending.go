@@ -59,6 +59,9 @@ func printPending(w io.Writer, p delays.Pending) {
 	}
 	fmt.Fprintln(w)
 
+	if p.Schedules > 0 {
+		fmt.Fprintf(w, "it also has %s; see klamm queue schedule list %s\n", humanize.Count(p.Schedules, "schedule"), p.Target)
+	}
 	if !p.Complete {
 		fmt.Fprintln(w, "only a part of the topic was read; a longer --timeout reads more")
 	}

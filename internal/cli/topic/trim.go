@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
 // trim returns klamm topic trim.
@@ -143,7 +144,7 @@ func cut(ctx context.Context, a *app.App, form *app.Form, harm *app.Harm, cl *cl
 	}
 	var able []string
 	configs := settings.Describe(ctx, cl,
-		settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: names, Keys: []string{"cleanup.policy"}})
+		settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: names, Keys: []string{"cleanup.policy", delay.KeyTarget}})
 	for _, name := range names {
 		if f := topics.Undeletable(name, configs[name]); f != nil {
 			fails = append(fails, f)
@@ -154,6 +155,7 @@ func cut(ctx context.Context, a *app.App, form *app.Form, harm *app.Harm, cl *cl
 			continue
 		}
 		a.Say("%s delete about %d of %s from topic %s", harm.Will(), gone[name], humanize.Count(total[name], "record"), name)
+		tellScheduleLoss(ctx, a, cl, name, configs[name].Value(delay.KeyTarget))
 		able = append(able, name)
 	}
 	if !*harm.DryRun {
