@@ -251,17 +251,31 @@ func TestAKeyThatATopicHasLostLeavesItsFilesAndItsRestores(t *testing.T) {
 	next.expect("state", 0, append(others, "4="))
 }
 
-func TestAnErasureOfAKeyThatATierHasLostEnds(t *testing.T) {
-	w := start(t, 1)
+func TestAKeyThatATierHasLostLeavesItsRestores(t *testing.T) {
+	w := start(t, 1, "klamm.remote.object.bytes=1024")
 	w.create("tiered", 1, tiered...)
 	w.writeMixed("tiered", 0)
 	w.upload("tiered", 0)
+	want := withoutSecret(w.read("tiered", 0))
+	old := w.point()
+
 	_, end := w.bounds("tiered", 0)
 	w.trim("tiered", 0, end)
-
 	w.erase("tiered", byKey)
 	w.awaitErased()
 	w.expectNoFileWithSecret()
+
+	// This cluster copies the objects, and another one borrows them.
+	w.beginRestore(points.RestoreQuery{Choice: points.Choice{Point: old.ID}, Topic: "tiered", As: "again"})
+	w.awaitRestore()
+	w.expect("again", 0, want)
+	w.awaitErased()
+
+	next := w.restored(old.ID, 3)
+	next.expect("tiered", 0, want)
+	next.awaitErased()
+	next.expectNoFileWithSecret()
+	next.expect("tiered", 0, want)
 }
 
 func TestAnErasureAppliesToTheEarlierPointsOfARestoredTopic(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"github.com/klamm/klamm/internal/protocol/erasing"
 	"github.com/klamm/klamm/internal/protocol/erasure"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/points"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
@@ -226,14 +225,17 @@ func (l *leader) repeatErasures(ctx context.Context, source tiering.Home, m *tie
 	}
 
 	parts = slices.DeleteFunc(parts, func(p erasure.Part) bool { return p.Partition != index })
+
+	var keys []erasure.Key
 	for i := range parts {
+		keys = append(keys, parts[i].Keys.All()...)
 		parts[i] = erasure.Part{Partition: index, Records: parts[i].Records.Between(0, m.End)}
 	}
-	for _, some := range erasing.Split(parts) {
-		r := &erasing.Request{Name: erasing.RestoreRequest, TopicID: points.UUID(l.replica.TopicID()), Parts: some}
-		if err := l.engine.erasures.Send(ctx, erasing.Command{Erase: r, Repeats: true}); err != nil {
-			return fmt.Errorf("erase the records that were erased there: %w", err)
-		}
+	if err := l.eraseAgain(ctx, parts); err != nil {
+		return err
+	}
+	if err := l.eraseKeysIn(ctx, m, keys); err != nil {
+		return err
 	}
 
 	if m.Topic != l.replica.Topic() || m.End == 0 {

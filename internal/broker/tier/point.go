@@ -21,6 +21,10 @@ func (l *leader) restorePoint(ctx context.Context) error {
 		m = emptyManifest(span.Start)
 	}
 
+	if err := l.eraseKeysIn(ctx, m, l.erasedKeys()); err != nil {
+		return err
+	}
+
 	d := l.newDraft(m, -1)
 	d.Inherited = nil
 	d.Sources = nil

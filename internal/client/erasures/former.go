@@ -56,8 +56,8 @@ func (f *finder) addNotes(ctx context.Context) {
 	if f.target.mirror != "" {
 		note("topic %s is a copy; the source of mirror %s keeps its records until you erase them there", f.Topic, f.target.mirror)
 	}
-	if f.target.isTiered && slices.ContainsFunc(f.logs, func(s records.Span) bool { return s.Start > 0 }) {
-		note("what had left the tier of topic %s before stays in the restore points of that time", f.Topic)
+	if f.selection.Filter != nil && slices.ContainsFunc(f.logs, func(s records.Span) bool { return s.Start > 0 }) {
+		note("a filter cannot see what topic %s has deleted already, and a restore point may have that; --key covers it", f.Topic)
 	}
 
 	deleted, _ := topics.ListDeleted(ctx, f.cl) // klamm topic erasures says if they cannot be listed

@@ -25,7 +25,6 @@ import (
 const (
 	keyPolicy          = "cleanup.policy"
 	keyDeleteRetention = "delete.retention.ms"
-	keyTiered          = "remote.storage.enable"
 	keyTakesLetters    = "errors.deadletterqueue.group.enable"
 )
 
@@ -37,7 +36,6 @@ type target struct {
 	// isCaptured says that it has the changes of a database's table.
 	isCaptured bool
 	isQueue    bool
-	isTiered   bool
 	// deleteRetention is how long readers have to learn of a deletion.
 	deleteRetention time.Duration
 	// mirror and view write the topic, unless they are empty. view is a title.
@@ -66,7 +64,6 @@ func targetOf(ctx context.Context, cl *client.Client, topic kadm.TopicDetail, ev
 		TopicDetail:     topic,
 		hasVersions:     slices.Contains(config.SplitList(configs.Value(keyPolicy)), "compact"),
 		isQueue:         queue.IsQueue(map[string]string{queue.KeyEnable: configs.Value(queue.KeyEnable)}),
-		isTiered:        strings.EqualFold(configs.Value(keyTiered), "true"),
 		deleteRetention: time.Duration(min(retention, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond,
 		mirror:          strings.TrimSpace(configs.Value(mirroring.KeyName)),
 	}
