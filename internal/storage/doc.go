@@ -17,7 +17,8 @@
 //     records that a cleaner keeps
 //   - commitlog/indexfile, commitlog/summaryfile: the cache files of segments
 //   - commitlog/layout, commitlog/framing: the names and the encoding that those files share
-//   - keyindex: finds the records of a key in a log, with Bloom filters in a cache file beside each segment (DESIGN.md, search.go)
+//   - keyindex: finds the records of a key in a log, with Bloom filters in a cache file beside each segment
+//     (DESIGN.md, search.go)
 //   - s3: one bucket through minio-go, for tiered storage
 //     and the S3 sink (client.go, object.go)
 //   - objectstore: the objects of tiered storage behind one interface: in S3, in a directory or in memory; its keys,

@@ -6,8 +6,8 @@ import (
 
 // Erasure and compaction leave batches without records. Followers need them, but several clients fail on them:
 //
-//   - Older releases of sarama and kafkajs take their next offset only from records, and repeat a fetch for ever if its answer has
-//     none (sarama#2053, kafkajs#562).
+//   - Older releases of sarama and kafkajs take their next offset only from records, and repeat a fetch for ever if its answer
+//     has none (sarama#2053, kafkajs#562).
 //   - kafka-go, up to at least 0.4.51, panics at two empty batches in a row. If an answer has a single one and nothing else, it
 //     goes back to offset 1, and delivers the partition again.
 //

@@ -18,7 +18,8 @@ import (
 // headerPrefix begins the names of the headers that say where a dead letter comes from (KIP-1191).
 const headerPrefix = "__dlq.errors."
 
-// addLetters adds the first of some letters to an empty batch for a topic: at least one, and as many as fit. Each is of one record.
+// addLetters adds the first of some letters to an empty batch for a topic: at least one, and as many as fit.
+// Each letter is for one record.
 func (p *Partition) addLetters(ctx context.Context, b *record.Builder, topic string, s *Settings, letters []share.Letter) error {
 	isDefault := topic == queue.DefaultLetterTopic
 	if !s.CopyLetters && !isDefault {

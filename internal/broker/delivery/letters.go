@@ -69,7 +69,8 @@ func (p *Partition) bury(ctx context.Context) {
 
 // sendReferences writes the letters that send has not written to queue.DefaultLetterTopic. It takes and returns the results
 // of send.
-func (p *Partition) sendReferences(ctx context.Context, s *Settings, letters []share.Letter, sent int, refusal error) (int, error) {
+func (p *Partition) sendReferences(ctx context.Context, s *Settings, letters []share.Letter, sent int,
+	refusal error) (int, error) {
 	if refusal == nil {
 		sent = 0 // the group has no topic of its own
 	} else {

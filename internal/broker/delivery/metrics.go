@@ -24,7 +24,7 @@ func newMetrics(s *Set, r prometheus.Registerer) *metrics {
 		letters:     counter("klamm_share_dead_letters_total", "Records that were written to dead letter topics."),
 		dropped:     counter("klamm_share_records_dropped_total", "Records that were delivered too often, and have no dead letter."),
 		expired:     counter("klamm_share_locks_expired_total", "Jobs of queues that lost their lock while their worker lived."),
-		expiredJobs: counter("klamm_share_jobs_expired_total", "Jobs of queues that are dead because their time to live has ended."),
+		expiredJobs: counter("klamm_share_jobs_expired_total", "Jobs of queues that are dead because they have expired."),
 	}
 	acks := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "klamm_share_acknowledgements_total", Help: "Records that members of share groups acknowledged, by type."}, []string{"type"})
 	for t, name := range map[int]string{share.Gap: "gap", share.Accept: "accept", share.Release: "release", share.Reject: "reject", share.Renew: "renew"} {

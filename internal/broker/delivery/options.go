@@ -89,7 +89,9 @@ func (s *Set) Settings(group string) Settings {
 		o.MaxRun = queue.MaxRun(l.Resource)
 		o.Paused = queue.IsPaused(l.Resource)
 		o.Notes = true
-		o.TTL = s.cfg.Keys.Int64(config.Topic, queue.KeyTTL, config.Layers{Resource: s.image.Config(metadata.TopicResource, group)})
+
+		topic := config.Layers{Resource: s.image.Config(metadata.TopicResource, group)}
+		o.TTL = s.cfg.Keys.Int64(config.Topic, queue.KeyTTL, topic)
 	}
 	if back, ok := strings.CutPrefix(o.Reset, "by_duration:"); ok {
 		o.Back, _ = parseDuration(back) // checked when it was set

@@ -66,7 +66,7 @@ func (l Lists) Since(ctx context.Context, home tiering.Home, after erasing.ID) (
 	return l.since(ctx, []tiering.Home{home}, after)
 }
 
-// since reads the last of some homes, each of which is a successor of the one before.
+// since reads the last home in a chain of successors.
 func (l Lists) since(ctx context.Context, line []tiering.Home, after erasing.ID) ([]erasure.Part, error) {
 	var lists []string
 	err := l.store.List(ctx, erasing.Folder(line[len(line)-1]), func(o objectstore.Object) error {

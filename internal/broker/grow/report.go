@@ -9,7 +9,7 @@ import (
 // Query is what a survey asks of one broker.
 type Query struct {
 	Topic []byte `json:"topic"` // its id
-	// Sequence is that of the growth. A broker that knows another one does not answer.
+	// Sequence identifies the growth. A broker that knows another one does not answer.
 	Sequence int64 `json:"sequence"`
 	// Shards are the partitions of the offsets topic whose groups it must report.
 	Shards []int32 `json:"shards,omitempty"`

@@ -164,7 +164,8 @@ func findOlder(ctx context.Context, l *commitlog.Log, keys erasure.Keys, codecs 
 	bounds := l.Bounds()
 	end := min(bounds.End, keys.End())
 	for next := bounds.Start; next < end; next = s.NextOffset() {
-		if err := errors.Join(ctx.Err(), l.Read(&s, next, bounds.End, chunk, true, commitlog.ReadBytes.As(iosched.Bulk))); err != nil {
+		err := l.Read(&s, next, bounds.End, chunk, true, commitlog.ReadBytes.As(iosched.Bulk))
+		if err := errors.Join(ctx.Err(), err); err != nil {
 			return erasure.Set{}, fmt.Errorf("read offset %d: %w", next, err)
 		}
 		if s.Len() == 0 {

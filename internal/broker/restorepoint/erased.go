@@ -92,7 +92,8 @@ func (p *planner) unstoredErasures() map[tiering.Home][]erasure.Part {
 // withinPoint returns what concerns the records that a point has of a topic.
 func withinPoint(c *contents, t *points.Topic, parts []erasure.Part) (within []erasure.Part) {
 	for _, part := range parts {
-		if stored := c.parts[points.PartitionID{Topic: t.KafkaID, Index: part.Partition}]; stored != nil && stored.Start < stored.End {
+		stored := c.parts[points.PartitionID{Topic: t.KafkaID, Index: part.Partition}]
+		if stored != nil && stored.Start < stored.End {
 			within = append(within, part.Before(stored.End))
 		}
 	}
@@ -185,8 +186,8 @@ func (k *erasedKeys) filter(batches []byte) ([]byte, error) {
 	return batches, err
 }
 
-// appendDeletes ends the log of a table with a tombstone for each key whose delete came after the point. The views and sinks of the
-// point have its row, and would keep it for ever. All replicas append the same batches.
+// appendDeletes ends the log of a table with a tombstone for each key whose delete came after the point. The views and sinks
+// of the point have its row, and would keep it for ever. All replicas append the same batches.
 func (k *erasedKeys) appendDeletes(p *replica.Partition, fill *replica.Fill) error {
 	log := p.Log()
 	if k == nil || !log.Options().Compact && !k.isTable || log.Mirror() != "" { // a mirror brings the delete, at its own offset

@@ -175,7 +175,7 @@ func (r rewriter) page(ctx context.Context, p *points.Partition, page *points.Pa
 	return written, err
 }
 
-// ranges gives new pieces to those of the ranges that have erased records.
+// ranges gives new pieces to the ranges that have erased records.
 func (r rewriter) ranges(
 	ctx context.Context, p *points.Partition, ranges []points.Range, erased erasure.Set,
 ) (written int64, err error) {

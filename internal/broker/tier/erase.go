@@ -33,8 +33,8 @@ func erasuresOf(image *metadata.Image) map[metadata.PartitionID][]*erasing.Erasu
 
 // rewriting is a leader's work on some erasures. Those that come meanwhile wait for the next one.
 //
-// The leader replaces the extents that have erased records, and commits them. A sweep then finds the old objects, also those of
-// earlier leaders and of uploads that failed, and the leader reports once it has discarded them all.
+// The leader replaces the extents that have erased records, and commits them. A sweep then finds the old objects, including any
+// from earlier leaders and failed uploads, and the leader reports once it has discarded them all.
 type rewriting struct {
 	erasures []*erasing.Erasure
 	// left are the records that no committed rewrite has passed yet.

@@ -95,7 +95,8 @@ func count(a *app.App) *cobra.Command {
 			rows = rows[:min(*top, len(rows))]
 		}
 		if mayBeHigh(rows) {
-			a.Say("the counts may be too high, because compaction, transactions and erasures leave gaps; --exact reads the records")
+			a.Say("the counts may be too high, because compaction, transactions and erasures leave gaps; " +
+				"--exact reads the records")
 		}
 		if err := app.PrintList(a, form, tallies(rows, *by)); err != nil {
 			return err

@@ -59,8 +59,9 @@ func hasOwnIDs(jobs []queues.DeadJob) bool {
 func retry(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "retry NAME [ID...]", Short: "Move dead jobs back into their queue", Args: app.AtLeast("NAME"),
-		Long: `Move dead jobs to the end of their queue, where each keeps its id, and has all its attempts and its time to live again.
-Name each by its id or its place, as klamm queue dead shows them. Without any, it moves all of them.`,
+		Long: `Move dead jobs to the end of their queue, where each has all its attempts and its time to live again.
+A job keeps its id. Name each by its id or its place, as klamm queue dead shows them.
+Without any, it moves all of them.`,
 		Example:           "  klamm queue retry emails --dry-run\n  klamm queue retry emails 0:17 0:42",
 		ValidArgsFunction: app.CompleteOnce(completeQueues(a)),
 	}

@@ -61,7 +61,8 @@ In a queue it cancels the jobs; --key and --cel also find the delayed and the de
 	f.StringVar(&e.selection.Encoding.Format, "key-format", "", "how --key is given: "+strings.Join(keys.Formats(), ", "))
 	f.StringArrayVar(&e.offsets, "offset", nil, "erase the record at PARTITION:OFFSET (repeatable)")
 	f.StringVar(&e.pattern.CEL, "cel", "", "erase the records for which a CEL expression is true")
-	f.BoolVar(&e.selection.AllVersions, "all-versions", false, "in a compacted topic or a table, erase all records of the selected keys")
+	f.BoolVar(&e.selection.AllVersions, "all-versions", false,
+		"in a compacted topic or a table, erase all records of the selected keys")
 	e.wait = f.Bool("wait", false, "return when no disk of the cluster has the records")
 	a.RegistryFlag(c)
 	c.MarkFlagsMutuallyExclusive("key", "offset", "cel")

@@ -21,7 +21,7 @@ import (
 func listErasures(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "erasures [NAME...]", Short: "Show how far erasures are, and what still has a copy",
-		Example: `  klamm topic erasures                             # those of the last 30 days
+		Example: `  klamm topic erasures                             # from the last 30 days
   klamm topic erasures orders --wait               # until no disk has their records
   klamm topic erasures --request k3f9a2xq7m -o json`,
 	}
@@ -90,7 +90,9 @@ func printErasures(ctx context.Context, a *app.App, form *app.Form, cl *client.C
 
 	list := app.List[erasures.Erasure]{Items: all, Columns: []app.Column[erasures.Erasure]{
 		{Name: "request"}, {Name: "topic"}, {Name: "records"},
-		{Name: "requested", JSON: "requested_at", Text: func(e erasures.Erasure) string { return humanize.Ago(a.Time().Sub(e.At)) }},
+		{Name: "requested", JSON: "requested_at", Text: func(e erasures.Erasure) string {
+			return humanize.Ago(a.Time().Sub(e.At))
+		}},
 		{Name: "requested_by", Wide: true},
 		{Name: "state", JSON: "done", Text: stateOfErasure},
 	}}

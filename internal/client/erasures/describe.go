@@ -98,7 +98,8 @@ func Progress(ctx context.Context, cl *client.Client, f erasing.Filter) ([]Erasu
 	}
 
 	all := make([]Erasure, 0, len(groups))
-	for _, group := range slices.SortedFunc(maps.Values(groups), func(a, b []erasing.Status) int { return cmp.Compare(a[0].ID, b[0].ID) }) {
+	byID := func(a, b []erasing.Status) int { return cmp.Compare(a[0].ID, b[0].ID) }
+	for _, group := range slices.SortedFunc(maps.Values(groups), byID) {
 		all = append(all, summarize(group, brokers))
 	}
 	return all, nil

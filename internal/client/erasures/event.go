@@ -90,7 +90,8 @@ func (c *eventCodec) openRegistered(ctx context.Context, r *kgo.Record, part sch
 	s, value, _ := payloads.Read(payload)
 	typed, _ := value.(*connect.Struct)
 	id := slices.Clip(data[:len(data)-len(payload)])
-	return document{typed: typed, encode: func(changed *connect.Struct) ([]byte, error) { return payloads.Append(id, s, changed) }}, nil
+	encode := func(changed *connect.Struct) ([]byte, error) { return payloads.Append(id, s, changed) }
+	return document{typed: typed, encode: encode}, nil
 }
 
 // names returns the names of the fields.

@@ -208,7 +208,8 @@ func (f *finder) findKeys(ctx context.Context) error {
 		return keys.Each(ctx, f.cl, f.Topic, parsed, o, func(_ int, r *kgo.Record) error { return f.add(ctx, r) })
 	}
 
-	if err := keys.Each(ctx, f.cl, f.Topic, parsed, o, func(_ int, r *kgo.Record) error { return f.addWhole(ctx, r) }); err != nil {
+	add := func(_ int, r *kgo.Record) error { return f.addWhole(ctx, r) }
+	if err := keys.Each(ctx, f.cl, f.Topic, parsed, o, add); err != nil {
 		return err
 	}
 	f.addFormer(parsed)

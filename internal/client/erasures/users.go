@@ -107,5 +107,6 @@ func checkName(topic kadm.TopicDetail) error {
 }
 
 func refuse(topic, why, try string) error {
-	return &failure.Error{Code: failure.CodeUsage, What: fmt.Sprintf("records of topic %s cannot be erased", topic), Why: why, Try: try}
+	what := fmt.Sprintf("records of topic %s cannot be erased", topic)
+	return &failure.Error{Code: failure.CodeUsage, What: what, Why: why, Try: try}
 }

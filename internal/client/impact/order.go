@@ -39,7 +39,8 @@ func findDisorder(ctx context.Context, cl *client.Client, changes []Change, all 
 		switch {
 		case !c.Grows() || all[i].StrandsKeys:
 		case !growth.KeepsOrder(c.From, c.To) && mayHaveKeys(ctx, cl, c.Topic):
-			all[i].Disorder = fmt.Sprintf("the order of its keys, because %d is not a multiple of %d; %d partitions would keep it",
+			all[i].Disorder = fmt.Sprintf(
+				"the order of its keys, because %d is not a multiple of %d; %d partitions would keep it",
 				c.To, c.From, (c.To/c.From+1)*c.From)
 		case len(delayTopics[c.Topic]) > 0 && isOrderedQueue(ctx, cl, c.Topic):
 			all[i].Disorder = delayedDisorder(ctx, cl, delayTopics[c.Topic])

@@ -74,7 +74,7 @@ func NewEncoder(ctx context.Context, cl *client.Client, topic string, o EncoderO
 		return nil, err
 	}
 
-	// If all keys are objects with the same one member, as those of a view can be, its value stands for the key.
+	// If all keys are objects with the same one member, as in some views, its value stands for the key.
 	if len(members) == 1 && !members[""] {
 		e.envelopes = slices.AppendSeq(e.envelopes, maps.Keys(members))
 	}

@@ -80,8 +80,8 @@ func Last(ctx context.Context, cl *client.Client, topic string, keys []Key, o Op
 	return results, nil
 }
 
-// Each passes every record of some keys to each, with the index of its key: all versions below the high watermark, also
-// those of transactions that are aborted or open. They come one after another, in no particular order, and each only once.
+// Each passes every record of some keys to each, with the index of its key: all versions below the high watermark, even
+// from transactions that are aborted or open. They come one after another, in no particular order, and each only once.
 // A record has the leader epoch of its batch, and a nil value if it is a tombstone. It belongs to each.
 //
 // These are the records that the leaders have. A follower that has not compacted its log as far may have older versions.

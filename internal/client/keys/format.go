@@ -17,7 +17,9 @@ const formatJSON = "json"
 // Formats returns the names of the formats in which a key can be given. Numbers become big-endian, as Kafka's serializers
 // write them, and json loses its white space.
 func Formats() []string {
-	return []string{"text", formatJSON, "hex", "base64", "int16", "int32", "int64", "uint32", "uint64", "float32", "float64", "uuid"}
+	return []string{
+		"text", formatJSON, "hex", "base64", "int16", "int32", "int64", "uint32", "uint64", "float32", "float64", "uuid",
+	}
 }
 
 // parse returns the bytes of a key in one of Formats.
@@ -36,7 +38,8 @@ func parse(format, text string) (key []byte, ok bool) {
 		key, err := hex.DecodeString(text)
 		return key, err == nil
 	case "base64":
-		key, err := base64.RawStdEncoding.DecodeString(strings.NewReplacer("-", "+", "_", "/").Replace(strings.TrimRight(text, "=")))
+		standard := strings.NewReplacer("-", "+", "_", "/").Replace(strings.TrimRight(text, "="))
+		key, err := base64.RawStdEncoding.DecodeString(standard)
 		return key, err == nil
 	case "uuid":
 		key, err := hex.DecodeString(strings.ReplaceAll(text, "-", ""))

@@ -45,7 +45,8 @@ func (s *search) scan(ctx context.Context) error {
 		SkipDeleted: true,
 		Filter:      func(r *kgo.Record) bool { return s.matcher.MayMatch(r.Key) },
 	}
-	if err := records.Read(ctx, s.cl, windows, o, func(r *kgo.Record) error { return s.take(byIndex[r.Partition], r) }); err != nil {
+	take := func(r *kgo.Record) error { return s.take(byIndex[r.Partition], r) }
+	if err := records.Read(ctx, s.cl, windows, o, take); err != nil {
 		return err
 	}
 

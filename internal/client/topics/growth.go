@@ -53,7 +53,7 @@ func askGrowths(ctx context.Context, cl *client.Client, names []string) (all []g
 	return all, isKnown, err
 }
 
-// OpenPartitions shows the records of a topic's held partitions at once, whoever is awaited.
+// OpenPartitions shows the records of a topic's held partitions at once, without waiting for any client.
 func OpenPartitions(ctx context.Context, cl *client.Client, name string) *failure.Error {
 	q := newPartitionsRequest(cl, growth.Open, []string{name}, 0)
 	return askForPartitions(ctx, cl, q, "could not open the partitions of topic %s")[name]

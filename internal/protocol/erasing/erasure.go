@@ -130,7 +130,7 @@ type Change struct {
 	Version int `json:"version"`
 	// Add is a new erasure. In a snapshot it has its progress.
 	Add *Erasure `json:"add,omitempty"`
-	// Progress is added to that of the erasures with the IDs.
+	// Progress is added to the erasures with the IDs.
 	Progress *Progress `json:"progress,omitempty"`
 	IDs      []ID      `json:"ids,omitempty"`
 	// Forget removes erasures. In a snapshot it has the greatest id that was removed.

@@ -127,7 +127,7 @@ type Status struct {
 	// Erasure has parts only if the filter asks for them.
 	Erasure
 	Count int `json:"count"`
-	// Name and TopicID are those of the topic today. Name is empty if the topic is gone for good.
+	// Name and TopicID are the topic's present ones. Name is empty if the topic is gone for good.
 	Name    string      `json:"name,omitempty"`
 	TopicID points.UUID `json:"topic_id,omitzero"`
 	// RestorableUntil is set while the topic is deleted and can be restored, in ms since 1970.

@@ -45,8 +45,8 @@ func topicKeys() []config.Key {
 		{
 			Name: KeyTTL, Scope: config.Topic, Kind: config.Long, Default: "0", Since: "0.8",
 			Check: config.Range(0, MaxTTL),
-			Doc: "How long after it was sent a queue's job expires, in milliseconds, unless it has the header " + HeaderTTL + ". " +
-				"It is then dead instead of being delivered. With 0, it never expires.",
+			Doc: "How long after it was sent a queue's job expires, in milliseconds, unless it has the header " +
+				HeaderTTL + ". It is then dead instead of being delivered. With 0, it never expires.",
 		},
 	}
 }

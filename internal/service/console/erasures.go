@@ -57,7 +57,12 @@ func (e *erasurePreview) add(p *erasures.Plan) {
 	}
 
 	for _, r := range p.Preview {
-		shown := preview{Partition: r.Partition, Offset: r.Offset, Key: excerptOf(r.Key, rowBytes), Value: excerptOf(r.Value, rowBytes)}
+		shown := preview{
+			Partition: r.Partition,
+			Offset:    r.Offset,
+			Key:       excerptOf(r.Key, rowBytes),
+			Value:     excerptOf(r.Value, rowBytes),
+		}
 		e.First = append(e.First, erasedExcerpt{shown, p.Topic})
 	}
 }

@@ -172,7 +172,8 @@ func (p *puller) learnSpellings(speller *speller, spans []records.Span) (_ []spe
 	}
 
 	r := p.newReader(&plan.Read{Source: s})
-	if err := p.topics.Read(p.ctx, missing, func(record *kgo.Record) error { return p.learn(t, speller, r, record) }); err != nil {
+	learn := func(record *kgo.Record) error { return p.learn(t, speller, r, record) }
+	if err := p.topics.Read(p.ctx, missing, learn); err != nil {
 		return nil, nil, err
 	}
 

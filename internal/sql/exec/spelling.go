@@ -74,7 +74,7 @@ func (sp *speller) spell(ctx context.Context, s spelling, key types.Row) (spelle
 	return append(spelled, s.texts[len(s.columns)]...), nil
 }
 
-// learn returns the known spellings, with that of a key if it is new. Its error is errIrregular, or an outage of the registry.
+// learn returns the known spellings, including a key's if it is new. Its error is errIrregular, or an outage of the registry.
 func (sp *speller) learn(ctx context.Context, known []spelling, key types.Row, written []byte) ([]spelling, error) {
 	var outage error
 	explains := func(s spelling) bool {

@@ -14,7 +14,7 @@ func (s *Slice) HasEmpty() bool {
 	return s.emptyInRange
 }
 
-// FirstWithRecords returns the base offset of the first batch that has records, or else that of the last batch and false.
+// FirstWithRecords returns the base offset of the first batch that has records, or else the last batch's and false.
 // It finds nothing in a file range.
 func (s *Slice) FirstWithRecords() (offset int64, found bool) {
 	for b := record.Batch(s.b); len(b) > 0 && !found; b = b[b.Size():] {

@@ -130,7 +130,7 @@ func (ss *segmentStore) hasAny(s *segment, set *erasure.Set, end int64) (bool, e
 	_ = ss.needIndex(s, h, s.Base, iosched.Bulk) // without it, the walk skips nothing
 
 	w := ss.walkFrom(s, h, s.Base, minIndexInterval)
-	w.skip = nil // damaged bytes may be those of an erased record
+	w.skip = nil // damaged bytes may belong to an erased record
 	defer w.close()
 
 	for {

@@ -45,7 +45,8 @@ func (lb *logBase) withoutErased(set *erasure.Set, b record.Batch) (record.Batch
 	left, err := set.Apply(b, lb.codecs(), lb.outputLimit())
 	if err != nil {
 		return nil, code.Errorf(code.KafkaStorageError, "the batch of %s at offsets %d to %d cannot be decoded, "+
-			"so single records cannot be erased from it (%v); erase all of its offsets", lb.name(), b.BaseOffset(), b.LastOffset(), err)
+			"so single records cannot be erased from it (%v); erase all of its offsets",
+			lb.name(), b.BaseOffset(), b.LastOffset(), err)
 	}
 	return left, nil
 }
@@ -84,7 +85,7 @@ func (lb *logBase) allWithoutErased(set *erasure.Set, batches []byte) ([]byte, e
 func (lr *logReader) read(s *Slice, offset, limit int64, max int, minOne bool, mode ReadMode) error {
 	for {
 		// The set has to be the same before and after the read. A later one may lack records that Erase has only just removed
-		// from the bytes that were read, and an earlier one those of a SetErased that has returned.
+		// from the bytes that were read, and an earlier one may lack records from a SetErased that has returned.
 		set := lr.store.erased.Load()
 		err := lr.readStored(s, offset, limit, max, minOne, mode)
 		if err == nil && set != nil && s.n > 0 && set.Overlaps(s.first, s.EndOffset()-1) {

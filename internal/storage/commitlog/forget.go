@@ -146,7 +146,8 @@ func (ss *segmentStore) isDue(t pendingTrim, o *Options, now int64) bool {
 	return mostly && !expiring || now-s.partlyDeleted >= maxPartlyDeleted
 }
 
-// runTrim deletes or rewrites a segment. The caller has called lockCopies. seal ends an active one, or reports that it has to wait.
+// runTrim deletes or rewrites a segment. The caller has called lockCopies. seal ends an active one, or reports that
+// it has to wait.
 func (l *Log) runTrim(ctx context.Context, t pendingTrim, seal func() (bool, error)) error {
 	// A tiered log keeps whole batches, because it has to have the same bytes as an object that it repairs.
 	tiered := l.opts.Load().Tiered
@@ -197,7 +198,7 @@ func (w *rewrite) planTrim(start int64) (needed bool, err error) {
 
 	w.base, needed = start, from.pos > 0
 	if err == nil && b.BaseOffset() < start {
-		left, _ := w.filter(b) // that of a trim never fails
+		left, _ := w.filter(b) // a trim's filter never fails
 		w.base, needed = b.BaseOffset(), needed || left.Count() < b.Count()
 	}
 

@@ -5,7 +5,7 @@ import "time"
 // promptPurge asks for some tombstones to go soon after delete.retention.ms. By Kafka's rules they stay until enough of the log
 // is dirty, which may be never. The zero value asks for nothing.
 type promptPurge struct {
-	// offset is that of the last one, and active says that it is not purged yet.
+	// offset is where the last one is, and active says that it is not purged yet.
 	offset int64
 	active bool
 	// seenAt is when a cleaning first passed it, in ms, or 0. Its retention counts from then at the latest.

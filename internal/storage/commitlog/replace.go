@@ -206,7 +206,7 @@ func (l *Log) AdvanceStart(offset int64) error {
 	return l.moveStart(offset, segs)
 }
 
-// moveStart lets the log begin at offset, and deletes those of its segments, segs, that are before it. change is held.
+// moveStart lets the log begin at offset, and deletes the segments in segs that are before it. change is held.
 func (l *Log) moveStart(offset int64, segs segmentList) error {
 	old := segs.before(offset)
 	if len(old) == 0 {

@@ -123,7 +123,8 @@ func (b *background) check(ctx context.Context) {
 	for l, leads := range b.o.Logs {
 		if !b.hasSwept && ctx.Err() == nil && l.Failed() == nil {
 			if err := l.RemoveStrayKeyFiles(); err != nil && l.Failed() == nil {
-				b.o.Logger.Warn("a deleted file could not be removed", "event", "file_not_removed", "path", l.ID().Dir(), "err", err)
+				b.o.Logger.Warn("a deleted file could not be removed", "event", "file_not_removed",
+					"path", l.ID().Dir(), "err", err)
 			}
 		}
 

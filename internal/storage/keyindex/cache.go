@@ -31,7 +31,7 @@ type entry struct {
 	// The cache's mu guards these.
 	use    *list.Element // nil unless the index is loaded
 	usedAt time.Time
-	pages  map[*block][][]byte // those of stored blocks that were read, by their numbers
+	pages  map[*block][][]byte // the pages that were read of each stored block, by their numbers
 	memory int64
 }
 

@@ -128,7 +128,7 @@ func loadIndex(ctx context.Context, r *reader, s commitlog.KeySegment) (*index, 
 	return x, nil
 }
 
-// store writes a block after those of an index, which are all stored. It returns the index with the block. Nothing is
+// store writes a block after an index's blocks, which are all stored. It returns the index with the block. Nothing is
 // synced, because the checksums tell what a crash has left.
 func (x *index) store(file commitlog.KeyFile, b *block) (*index, error) {
 	var data []byte

@@ -21,7 +21,7 @@ type reader struct {
 	read int64
 }
 
-// batches calls each for the batches with offsets from from up to to, of which it reads size bytes at a time.
+// batches calls each for the batches between two offsets. It reads size bytes at a time.
 func (r *reader) batches(ctx context.Context, from, to int64, size int, each func(record.Batch) error) error {
 	var slice commitlog.Slice
 	defer slice.Release()

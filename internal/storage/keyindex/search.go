@@ -72,7 +72,7 @@ type Found struct {
 // spent, or each key has its last committed record. before must not exceed the last stable offset, or the high watermark if the
 // query asks for all records. The result is void if the log has been truncated meanwhile.
 //
-// The errors are those of reading the log. The result then says what was found until there.
+// It fails only if the log cannot be read. The result then says what was found so far.
 func (r *Request) Search(ctx context.Context, l *commitlog.Log, from, before int64) (Found, error) {
 	select {
 	case r.set.searches <- struct{}{}:

@@ -237,12 +237,21 @@ func (w *Log) Close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.closed = true
-	for _, f := range append(append(w.full, w.free...), w.cur, w.open.next) {
+	for _, f := range w.takeFiles() {
 		if f != nil {
 			_ = f.Close()
 		}
 	}
-	w.cur, w.open.next, w.full, w.free, w.borrowed = nil, nil, nil, nil, nil
+}
+
+// takeFiles returns all files, some of them nil, and leaves the log without any. mu is held.
+func (w *Log) takeFiles() []*file {
+	files := slices.Concat(w.full, w.free, []*file{w.cur, w.open.next})
+
+	w.cur, w.open.next = nil, nil
+	w.full, w.free = nil, nil
+	w.borrowed = nil
+	return files
 }
 
 // remove removes the log's files. They stop counting all at once, because a part of them

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -235,8 +234,7 @@ func (w *Log) move() error {
 
 	v.creating.Lock()
 	w.mu.Lock()
-	files := slices.Concat(w.full, w.free, []*file{w.cur, w.open.next})
-	w.cur, w.open.next, w.full, w.free, w.borrowed = nil, nil, nil, nil, nil
+	files := w.takeFiles()
 	w.bytes, w.largest = 0, 0
 	w.later = time.Time{}
 	w.dir = v.fallbackDir

@@ -47,7 +47,7 @@ func (c *contents) has(through uint64) bool {
 	return oldest != 0 && oldest <= through
 }
 
-// Round returns a number that is not below that of the commit of any entry that was added so far.
+// Round returns a number that is at least the number of each commit with an entry that was added so far.
 func (w *Log) Round() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -116,7 +116,8 @@ func (e *expiring) write(ctx, patience context.Context) {
 
 func expiringJobs(first, count int) (jobs []*kgo.Record) {
 	for number := first; number < first+count; number++ {
-		job := &kgo.Record{Topic: expiringQueue, Key: []byte{byte(number % jobKeys)}, Value: binary.AppendUvarint(nil, uint64(number))}
+		value := binary.AppendUvarint(nil, uint64(number))
+		job := &kgo.Record{Topic: expiringQueue, Key: []byte{byte(number % jobKeys)}, Value: value}
 		if ttl := ownTTL(number); ttl > 0 {
 			job.Headers = []kgo.RecordHeader{{Key: queue.HeaderTTL, Value: fmt.Append(nil, ttl.Milliseconds())}}
 		}
@@ -126,7 +127,7 @@ func expiringJobs(first, count int) (jobs []*kgo.Record) {
 	return jobs
 }
 
-// work is one worker for a while. Its client fetches ahead, so all that is known of a delivery's time is that the worker had begun.
+// work is one worker for a while. Its client fetches ahead, so a delivery is only known to be later than its start.
 func (e *expiring) work(ctx context.Context, r *rand.Rand) {
 	began := time.Now()
 	cl := e.load.client("expiring-worker", kgo.ShareGroup(expiringQueue), kgo.ConsumeTopics(expiringQueue))

@@ -7,7 +7,8 @@ import (
 	"github.com/klamm/klamm/internal/foundation/backoff"
 )
 
-// The local state of views is compacted this long after a start, so that daily restarts do not prevent it, and then at an interval.
+// The local state of views is compacted this long after a start, so that daily restarts do not prevent it,
+// and then at an interval.
 const (
 	firstCompaction    = time.Hour
 	compactionInterval = 24 * time.Hour

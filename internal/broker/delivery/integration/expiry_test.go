@@ -42,7 +42,8 @@ func (f *fixture) sendExpiring(duration time.Duration, ttls ...time.Duration) {
 func (f *fixture) setTTL(ttl time.Duration) {
 	f.Helper()
 
-	f.must(queues.Alter(f.Context(), f.cl, "q", queues.Spec{Topic: map[string]string{queue.KeyTTL: fmt.Sprint(ttl.Milliseconds())}}))
+	configs := map[string]string{queue.KeyTTL: fmt.Sprint(ttl.Milliseconds())}
+	f.must(queues.Alter(f.Context(), f.cl, "q", queues.Spec{Topic: configs}))
 	time.Sleep(time.Second) // until every broker knows
 }
 
@@ -126,7 +127,8 @@ func TestJobsThatWereReadWhileTheyLivedStillExpire(t *testing.T) {
 				f.awaitDone(time.Minute)
 
 				// The third job was running when its time ended.
-				if dead := f.awaitDead(2); dead["3"].Reason != queue.ReasonExpired || len(f.runsOf(2)) != 1 || len(f.runsOf(3)) > 0 {
+				dead := f.awaitDead(2)
+				if dead["3"].Reason != queue.ReasonExpired || len(f.runsOf(2)) != 1 || len(f.runsOf(3)) > 0 {
 					f.Errorf("the dead jobs are %+v, and the runs %+v", dead, f.runs)
 				}
 			})

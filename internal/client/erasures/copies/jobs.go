@@ -79,7 +79,8 @@ func (c *jobCopies) history(ctx context.Context, job reports.Job) string {
 	changelogs := slices.DeleteFunc(slices.Clone(c.topics), isOthers)
 	names := slices.Concat(job.Writes, changelogs)
 
-	q := settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: names, Keys: []string{keyPolicy, keyMaxLag, keyDeleteRetention}}
+	keys := []string{keyPolicy, keyMaxLag, keyDeleteRetention}
+	q := settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: names, Keys: keys}
 	configs := settings.Describe(ctx, c.cl, q)
 
 	var longest int64
