@@ -34,8 +34,15 @@ func isShortLived(job int) bool { return job%10 == 7 }
 func (c *cluster) runAccepted(ctx context.Context, kinds []kind) error {
 	a := &accepted{team: team{cluster: c, queue: "accepted"}}
 	for _, k := range kinds {
+		if !slices.Contains([]string{"python", "java", "go"}, k.name) {
+			continue
+		}
+
 		log := filepath.Join(c.dir, "accepted-"+k.name+".log")
 		a.workers = append(a.workers, &launcher.Process{Args: append(slices.Clone(k.run), a.queue), Log: log})
+	}
+	if len(a.workers) == 0 {
+		return nil
 	}
 	defer a.killWorkers()
 
@@ -45,6 +52,9 @@ func (c *cluster) runAccepted(ctx context.Context, kinds []kind) error {
 func (a *accepted) run(ctx context.Context) (string, error) {
 	create := fmt.Sprintf("queue create %s -p %d -r 3 --lock %s --dedup 1h --ttl 1h --attempts 100", a.queue, partitions, lock)
 	if _, err := a.command(ctx, create, ""); err != nil {
+		return "", err
+	}
+	if err := a.startTicks(ctx); err != nil {
 		return "", err
 	}
 
@@ -60,7 +70,13 @@ func (a *accepted) run(ctx context.Context) (string, error) {
 	if err := a.work(ctx); err != nil {
 		return "", err
 	}
-	return a.checkRuns(ctx)
+	summary, err := a.checkRuns(ctx)
+	if err != nil {
+		return "", err
+	}
+
+	ticks, err := a.checkTicks(ctx)
+	return fmt.Sprintf("%s; a schedule ran %d times", summary, ticks), err
 }
 
 // sendTwice sends some jobs, and kills a node meanwhile. Another producer then repeats a third of them while that node is down,
@@ -222,7 +238,7 @@ func (a *accepted) checkRuns(ctx context.Context) (string, error) {
 
 	var shares []string
 	for _, w := range a.workers {
-		shares = append(shares, fmt.Sprint(filepath.Base(w.Log), " ", len(runsOf(w).started)))
+		shares = append(shares, fmt.Sprint(strings.TrimSuffix(filepath.Base(w.Log), ".log"), " ", len(runsOf(w).started)))
 	}
 	return fmt.Sprintf("%d jobs were accepted once through %d kills, and %d expired; runs: %s",
 		*jobs, a.victims, len(dead), strings.Join(shares, ", ")), nil

@@ -40,9 +40,9 @@ var (
 	workers = flag.String("workers", "", "regular expression for the kinds of workers to run")
 	restart = flag.String("restart", "", "the same for the case restart")
 	long    = flag.Duration("long", 20*time.Second, "how long the longest job takes")
-	jobs    = flag.Int("jobs", 5000, "how many jobs the case crashes sends")
-	kills   = flag.Int("kills", 1, "how often it kills a worker and a node")
-	slow    = flag.Duration("slow", 2*time.Second, "how long its slow jobs take")
+	jobs    = flag.Int("jobs", 5000, "how many jobs the cases accepted and crashes send")
+	kills   = flag.Int("kills", 1, "how often they kill a node")
+	slow    = flag.Duration("slow", 2*time.Second, "how long the slow jobs of crashes take")
 	seed    = flag.Uint64("seed", 1, "seed for the choice of victims")
 	worker  = flag.Bool("worker", false, "be a worker; the arguments are the brokers and the file of receipts")
 )
@@ -71,7 +71,8 @@ func run(ctx context.Context, dir string) error {
 	}
 
 	var kinds []kind
-	if selects(*cases, "once") || selects(*cases, "faults") || selects(*cases, "restart") {
+	isSelected := func(name string) bool { return selects(*cases, name) }
+	if slices.ContainsFunc([]string{"once", "faults", "restart", "accepted"}, isSelected) {
 		var err error
 		if kinds, err = c.buildWorkers(ctx); err != nil {
 			return err
@@ -95,6 +96,9 @@ func run(ctx context.Context, dir string) error {
 		}
 	}
 
+	if selects(*cases, "accepted") {
+		failures = append(failures, c.runAccepted(ctx, kinds))
+	}
 	if selects(*cases, "crashes") {
 		failures = append(failures, c.runCrashes(ctx))
 	}
@@ -205,14 +209,18 @@ func (c *cluster) describe(ctx context.Context, queue string) (d queues.Descript
 }
 
 func (c *cluster) command(ctx context.Context, line, input string) (string, error) {
+	return c.commandOf(ctx, input, strings.Fields(line)...)
+}
+
+func (c *cluster) commandOf(ctx context.Context, input string, words ...string) (string, error) {
 	var messages strings.Builder
-	args := append(strings.Fields(line), "-b", c.bootstrap, "--timeout", commandTimeout.String())
+	args := append(slices.Clone(words), "-b", c.bootstrap, "--timeout", commandTimeout.String())
 	cmd := exec.CommandContext(ctx, *klamm, args...)
 	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &messages
 
 	output, err := cmd.Output()
 	if err != nil {
-		return "", fmt.Errorf("klamm %s: %w: %s", line, err, &messages)
+		return "", fmt.Errorf("klamm %s: %w: %s", strings.Join(words, " "), err, &messages)
 	}
 	return string(output), nil
 }
