@@ -21,8 +21,9 @@ const (
 	MaxTagBytes = tagged.MaxPortableBytes
 
 	// Decoding allocates at most budgetFactor bytes for each byte of the body, plus budgetBase. With the
-	// frame itself and allocation overhead, a hostile frame costs at most 8 times its body plus 64 KiB.
-	budgetFactor = 6
+	// allocator's overhead, a hostile frame costs at most 8 times its body plus 64 KiB. A lower factor would
+	// refuse clients: a partition in ShareFetch has 6 bytes in the frame, and 40 in memory.
+	budgetFactor = 7
 	budgetBase   = 48 << 10
 )
 

@@ -212,3 +212,26 @@ func TestManyPartitionsHaveTaggedFields(t *testing.T) {
 		t.Errorf("the response has %d partitions: %v", n, answer.Err())
 	}
 }
+
+func TestRequestsWithManyOfTheSmallestPartitionsFitTheBudget(t *testing.T) {
+	const partitions = 200_000
+
+	for _, q := range []Message{
+		&ShareFetchRequest{Topics: []ShareFetchRequestFetchTopic{
+			{Partitions: make([]ShareFetchRequestFetchPartition, partitions)},
+		}},
+		&ShareAcknowledgeRequest{Topics: []ShareAcknowledgeRequestAcknowledgeTopic{
+			{Partitions: make([]ShareAcknowledgeRequestAcknowledgePartition, partitions)},
+		}},
+		&AlterPartitionReassignmentsRequest{Topics: []AlterPartitionReassignmentsRequestReassignableTopic{
+			{Partitions: make([]AlterPartitionReassignmentsRequestReassignablePartition, partitions)}, // cancels them
+		}},
+	} {
+		const version = 1
+		d := NewDecoder(q.Append(nil, version))
+		NewRequest(q.Key()).Decode(&d, version)
+		if err := d.Done(); err != nil {
+			t.Error(err)
+		}
+	}
+}
