@@ -30,10 +30,14 @@ func (r *Router) ServeShareState(ctx context.Context, q wire.Message, refused co
 	return response
 }
 
+// concurrentShareDecisions is how many parts of a request are decided at a time. Each waits for a write, which it shares only
+// with the concurrent ones in its partition of SharesTopic. With too few, a large request would outlast shareStateLimit.
+const concurrentShareDecisions = 1024
+
 // decideShares makes the decisions on some parts of a request, which this broker coordinates.
 func (r *Router) decideShares(ctx context.Context, parts []aboutShare, some []int) {
 	var group errgroup.Group
-	group.SetLimit(64)
+	group.SetLimit(concurrentShareDecisions)
 	for _, i := range some {
 		group.Go(func() error {
 			parts[i].result = r.shares.Decide(ctx, parts[i].key, parts[i].decision)

@@ -28,7 +28,6 @@ type Partition struct {
 	stateEpoch int32 // of the coordinator's state, which an administrator can reset
 	stored     uint64
 	err        error // why it was dropped
-	begun      bool
 	writing    bool
 	burying    bool
 	checking   bool // checkHolders runs
@@ -243,30 +242,33 @@ func (p *Partition) end(err error) {
 	p.wake(OnStored)
 }
 
-// begin starts to load the state, once the Set runs.
-func (p *Partition) begin() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.begun = p.begun || p.set.spawn(p.load)
-}
-
-// load reads the state from the share coordinator.
+// load reads the state from the share coordinator, and makes the writes that follow from it.
 func (p *Partition) load(ctx context.Context) {
 	state, epoch, err := p.read(ctx)
 	if err != nil {
 		p.set.remove(p, err)
 		return
 	}
+
+	var first wire.WriteShareGroupStateRequestPartitionData
+	writes := false
+
 	p.mu.Lock()
 	if p.err == nil {
 		p.state, p.stateEpoch = state, epoch
 		p.refresh(time.Now())
 		p.state.Resume(p.set.instant(), &p.settings.Options)
 		p.noteErased(p.set.latest())
+		first, writes = p.state.Write(p.set.instant(), &p.settings.Options)
+		p.writing = writes
 		p.changed()
 		p.wake(OnRecords)
 	}
 	p.mu.Unlock()
+
+	if writes {
+		p.write(ctx, first)
+	}
 	p.tidy()
 }
 

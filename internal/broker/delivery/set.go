@@ -82,6 +82,8 @@ type Set struct {
 	dropped    map[Key]Dropped
 	expired    map[Key]int64                 // the jobs that living workers have lost
 	members    map[string]map[string]*Worker // by group and member id
+	unloaded   []*Partition                  // wait for their turn to be loaded
+	loading    int                           // how many loads count against concurrentLoads
 	ctx        context.Context
 	stopped    bool
 	workers    sync.WaitGroup
@@ -100,10 +102,8 @@ func New(cfg Config) *Set {
 func (s *Set) Run(ctx context.Context) error {
 	s.mu.Lock()
 	s.ctx = ctx
+	s.startLoads()
 	s.mu.Unlock()
-	for _, p := range s.matching(func(*Partition) bool { return true }) {
-		p.begin()
-	}
 	s.trimQueues(ctx)
 	s.mu.Lock()
 	s.stopped = true
@@ -192,11 +192,11 @@ func (s *Set) Open(k Key) (*Partition, error) {
 		return nil, code.NotLeaderOrFollower
 	}
 	s.partitions[k] = created
+	s.enqueueLoad(created)
 	s.mu.Unlock()
 	if p != nil {
 		p.end(code.NotLeaderOrFollower)
 	}
-	created.begin()
 	return created, nil
 }
 

@@ -262,8 +262,11 @@ func (s sharedTopics) with(more sharedTopics) sharedTopics {
 // without returns s without the partitions of less.
 func (s sharedTopics) without(less sharedTopics) (left sharedTopics) {
 	for _, t := range s {
-		gone := less.of(t.TopicId)
-		t.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(p int32) bool { return slices.Contains(gone, p) })
+		gone := slices.Sorted(slices.Values(less.of(t.TopicId)))
+		t.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(p int32) bool {
+			_, isGone := slices.BinarySearch(gone, p)
+			return isGone
+		})
 		if len(t.Partitions) > 0 {
 			left = append(left, t)
 		}

@@ -285,7 +285,7 @@ func (g *shareGroup) missing(r *run) (list sharedTopics) {
 		}
 		info := wire.ShareGroupStatePartitionMetadataValueTopicPartitionsInfo{TopicId: t.ID, TopicName: t.Name}
 		for index := range int32(len(t.Partitions)) {
-			if !slices.Contains(known, index) {
+			if _, isKnown := slices.BinarySearch(known, index); !isKnown {
 				info.Partitions = append(info.Partitions, index)
 			}
 		}
