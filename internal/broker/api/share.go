@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"encoding/binary"
-	"errors"
 	"math"
 	"slices"
 	"strings"
@@ -155,26 +154,17 @@ type shareCall struct {
 	wait          time.Duration // how long the member wants to wait for records
 	until         time.Time     // when that wait ends
 	deadline      time.Time
-	polled        bool        // for records
-	filled        bool        // there are some, or an error
-	parts         []sharePart // to fetch, in this order
+	polled        bool // for records
+	filled        bool // there are some, or an error
+	failed        bool // a partition has an error that the member has to know at once
+	parts         *shareParts
+	number        uint32 // among the fetches of its session
+	results       []shareResult
 	acks          []shareAck
+	settled       int // how many of the first acks have an outcome
 	waiter        *replica.Waiter
-	waits         bool // registered with its partitions
-	moved         []int32
 	bytes         account       // that the response is charged to
 	owes          time.Duration // how long the client still has to wait for records that it got before
-}
-
-// sharePart is a partition to fetch from.
-type sharePart struct {
-	key       delivery.Key
-	partition *delivery.Partition // nil if this broker does not have it
-	watch     replica.Watch
-	records   delivery.Records
-	got       []share.Acquisition
-	data      []byte
-	err       error
 }
 
 // shareAck is the outcome of the acknowledgements for one partition.
@@ -231,44 +221,33 @@ func (f *shareCall) submit(c *rpc.Call, r *rpc.Reply) wire.Message {
 
 // await registers the request with everything that it waits for, and reports whether it is ready by now.
 func (f *shareCall) await(now time.Time) bool {
-	f.waits = true
 	for i := range f.acks {
 		if p := f.acks[i].partition; p != nil {
 			p.Watch(delivery.OnStored, f.waiter)
 		}
 	}
-	for i := range f.parts {
-		f.watch(int32(i))
+	if f.fetches {
+		f.parts.park(f.waiter)
 	}
 	return f.ready(now)
-}
-
-func (f *shareCall) watch(i int32) {
-	if p := f.parts[i].partition; p != nil {
-		p.Watch(delivery.OnRecords, f.waiter)
-		f.parts[i].watch.Start(p.Replica(), f.waiter, i, replica.OnWatermark)
-	}
 }
 
 // ready reports whether the response can be sent. Records are acquired while acknowledgements are being stored. A member
 // that has acknowledged something learns how that ended at once, even if there are no new records; Apache Kafka lets it
 // wait for them.
 func (f *shareCall) ready(now time.Time) bool {
-	if f.waits {
-		f.moved = f.waiter.Moved(f.moved[:0], func(slot int32) *replica.Watch { return &f.parts[slot].watch })
-	}
 	late := !now.Before(f.deadline)
 	stored := f.stored(late)
 	if f.fetches && !f.filled && (!f.polled || now.Before(f.until)) {
-		f.polled, f.filled = true, f.poll(now)
+		f.filled = f.poll(now)
 	}
 	return stored && (!f.fetches || f.filled || len(f.acks) > 0 || late)
 }
 
 // stored reports whether all acknowledgements have an outcome. If it is late, they get one.
 func (f *shareCall) stored(late bool) bool {
-	for i := range f.acks {
-		a := &f.acks[i]
+	for ; f.settled < len(f.acks); f.settled++ {
+		a := &f.acks[f.settled]
 		if a.partition == nil {
 			continue
 		}
@@ -283,97 +262,6 @@ func (f *shareCall) stored(late bool) bool {
 		a.partition = nil
 	}
 	return true
-}
-
-// poll acquires records. It returns true if there are any, or an error that the member has to know at once.
-func (f *shareCall) poll(now time.Time) bool {
-	failed := false
-	for i := range f.parts {
-		f.open(int32(i))
-		err := f.parts[i].err
-		failed = failed || err != nil && !errors.Is(err, code.UnknownTopicId) && !errors.Is(err, code.UnknownTopicOrPartition)
-	}
-	if f.minBytes > 1 && !failed && now.Before(f.until) && !f.enough(now) {
-		return false
-	}
-	left, room := f.want.Records, min(f.maxBytes, f.room)
-	prefetch := f.prefetch(now)
-	for i := range f.parts {
-		p := &f.parts[i]
-		if left <= 0 || room <= 0 || p.err != nil {
-			continue
-		}
-
-		want := f.wantOf(now, p, left, prefetch)
-		f.take(now, p, &want, room)
-		for _, g := range p.got {
-			left -= int(g.Last - g.First + 1)
-			if want.Leased {
-				prefetch = f.remaining(prefetch, g)
-			}
-		}
-		room -= len(p.data)
-	}
-	return failed || left < f.want.Records
-}
-
-// open finds the share partition of a part, again if it was dropped.
-func (f *shareCall) open(i int32) {
-	p := &f.parts[i]
-	if p.err = nil; p.partition != nil && f.api.shares.Find(p.key) == p.partition {
-		return
-	}
-	if p.partition != nil {
-		if err := p.partition.Err(); err != nil && err != delivery.ErrLeft {
-			p.err = err
-			return
-		}
-		p.partition.Unwatch(f.waiter)
-		p.watch.Stop()
-	}
-	t := f.api.feed.Image().TopicByID(p.key.Topic)
-	switch {
-	case t == nil:
-		p.err = code.UnknownTopicId
-	case !f.api.authorizer.Allowed(f.conn.Subject(), f.conn.Remote, auth.Read, auth.Topic, t.Name):
-		f.api.refused(f.conn, keyShareFetch, auth.Read, auth.Topic, t.Name)
-		p.err = code.TopicAuthorizationFailed
-	default:
-		if p.partition, p.err = f.api.shares.Open(p.key); p.err == nil && f.waits {
-			f.watch(i)
-		}
-	}
-}
-
-// shareRead is how many bytes are read at once for one partition. Members get at most some hundred records.
-const shareRead = 1 << 20
-
-// enough reports whether there are as many bytes as the request asks for.
-func (f *shareCall) enough(now time.Time) bool {
-	var r delivery.Records
-	total := 0
-	for i := range f.parts {
-		if p := &f.parts[i]; p.err == nil && total < f.minBytes {
-			p.err = p.partition.Read(now, shareRead, &r)
-			total += r.Len()
-			r.Release()
-		}
-	}
-	return total >= f.minBytes
-}
-
-// take acquires records of a partition.
-func (f *shareCall) take(now time.Time, p *sharePart, want *share.Want, room int) {
-	for p.err == nil && want.Records > 0 {
-		p.err = p.partition.ReadFor(now, want.Records, min(shareRead, room), &p.records)
-		if p.err != nil || p.records.Len() == 0 {
-			return
-		}
-		if p.got, p.data = p.partition.Acquire(now, want, &p.records); len(p.got) > 0 {
-			return
-		}
-		p.records.Release() // others were faster, or it was nothing but markers
-	}
 }
 
 // refused responds to a request that fails as a whole.
@@ -432,16 +320,22 @@ func (f *shareCall) fetched() *wire.ShareFetchResponse {
 	if f.settings.Notes && f.worker.RenewsLocks() {
 		a.Tags = wire.OneTag(tagged.OwnLocks, binary.BigEndian.AppendUint64(nil, uint64(f.settings.MaxRun.Milliseconds())))
 	}
+
+	// The positions of the topics in the response, and of the partitions in their topics.
+	topics, partitions := map[wire.UUID]int{}, map[sharePartID]int{}
 	partition := func(topic wire.UUID, index int32) *wire.ShareFetchResponsePartitionData {
-		i := slices.IndexFunc(a.Responses, func(t wire.ShareFetchResponseShareFetchableTopicResponse) bool { return t.TopicId == topic })
-		if i < 0 {
+		i, listed := topics[topic]
+		if !listed {
 			i = len(a.Responses)
+			topics[topic] = i
 			a.Responses = append(a.Responses, wire.ShareFetchResponseShareFetchableTopicResponse{TopicId: topic})
 		}
+
 		t := &a.Responses[i]
-		k := slices.IndexFunc(t.Partitions, func(p wire.ShareFetchResponsePartitionData) bool { return p.PartitionIndex == index })
-		if k < 0 {
+		k, listed := partitions[sharePartID{topic, index}]
+		if !listed {
 			k = len(t.Partitions)
+			partitions[sharePartID{topic, index}] = k
 			p := wire.ShareFetchResponsePartitionData{}
 			p.Default()
 			p.PartitionIndex, p.Records = index, noRecords
@@ -449,6 +343,7 @@ func (f *shareCall) fetched() *wire.ShareFetchResponse {
 		}
 		return &t.Partitions[k]
 	}
+
 	for i := range f.acks {
 		p := partition(f.acks[i].topic, f.acks[i].index)
 		p.AcknowledgeErrorCode, p.AcknowledgeErrorMessage = f.api.failure(f.acks[i].err)
@@ -456,23 +351,19 @@ func (f *shareCall) fetched() *wire.ShareFetchResponse {
 			p.CurrentLeader.LeaderId, p.CurrentLeader.LeaderEpoch = -1, -1
 		}
 	}
-	for i := range f.parts {
-		part := &f.parts[i]
-		if part.err == nil && len(part.got) == 0 {
-			continue
-		}
-		p := partition(part.key.Topic, part.key.Index)
+	for _, part := range f.results {
+		p := partition(part.topic, part.index)
 		if part.err != nil {
 			p.ErrorCode, p.ErrorMessage = f.api.failure(part.err)
-			e, id, epoch := f.leader(part.err, part.key.Topic, part.key.Index)
+			e, id, epoch := f.leader(part.err, part.topic, part.index)
 			p.CurrentLeader.LeaderId, p.CurrentLeader.LeaderEpoch = id, epoch
 			if id >= 0 {
 				a.NodeEndpoints = addEndpoint(a.NodeEndpoints, id, e)
 			}
 			continue
 		}
-		p.Records = part.data
-		for _, g := range part.got {
+		p.Records = part.acquired.data
+		for _, g := range part.acquired.got {
 			p.AcquiredRecords = append(p.AcquiredRecords, wire.ShareFetchResponseAcquiredRecords{FirstOffset: g.First, LastOffset: g.Last, DeliveryCount: g.Deliveries})
 		}
 	}
@@ -486,7 +377,7 @@ func (f *shareCall) leader(err error, topic wire.UUID, index int32) (e endpoint,
 		return e, -1, -1
 	}
 	t := f.api.feed.Image().TopicByID(topic)
-	if t == nil || int(index) >= len(t.Partitions) {
+	if t == nil || index < 0 || int(index) >= len(t.Partitions) {
 		return e, -1, -1
 	}
 	p := &t.Partitions[index]
@@ -527,8 +418,8 @@ func (f *shareCall) send(r *rpc.Reply) {
 		key = keyShareAcknowledge
 	}
 	size := 0
-	for i := range f.parts {
-		if p := &f.parts[i]; len(p.data) > 0 {
+	for _, result := range f.results {
+		if p := result.acquired; p != nil {
 			size += len(p.data)
 			p.partition.Replica().Consumed(len(p.data))
 		}
@@ -547,12 +438,12 @@ func (f *shareCall) Drop() {
 			p.Unwatch(f.waiter)
 		}
 	}
-	for i := range f.parts {
-		p := &f.parts[i]
-		if p.partition != nil {
-			p.partition.Unwatch(f.waiter)
+	for _, result := range f.results {
+		if result.acquired != nil {
+			result.acquired.read.Release()
 		}
-		p.watch.Stop()
-		p.records.Release()
+	}
+	if f.parts != nil {
+		f.parts.unpark(f.waiter)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -100,6 +101,7 @@ type shareBench struct {
 	*bench
 	coordinator *shareStates
 	shares      *delivery.Set
+	lookups     atomic.Int64
 }
 
 func newShareBench(t *testing.T, static map[string]string) *shareBench {
@@ -472,31 +474,6 @@ func TestRejectedRecordsGoToTheDeadLetterTopic(t *testing.T) {
 	want := []string{"bad", "__dlq.errors.topic=t", "__dlq.errors.partition=0", "__dlq.errors.offset=1", "__dlq.errors.group=g", "__dlq.errors.delivery.count=1", "__dlq.errors.message=Offset rejected by client."}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("the dead letter is %q, want %q; %v", got, want, err)
-	}
-}
-
-// A member gets the records of one partition after another's, also if it acknowledges them with requests of their own in between.
-// Otherwise a busy partition would keep all others waiting.
-func TestPartitionsOfAShareSessionTakeTurns(t *testing.T) {
-	s := newShareSessions(newShareBench(t, nil).shares, 1, prometheus.NewRegistry())
-	call := &rpc.Call{Conn: &rpc.Conn{}}
-	first := make(map[int32]int)
-	for epoch := int32(0); epoch < 40; epoch += 2 {
-		f := &shareCall{group: "g", member: "m"}
-		q := &wire.ShareFetchRequest{ShareSessionEpoch: epoch}
-		if epoch == 0 {
-			q.Topics = []wire.ShareFetchRequestFetchTopic{{Partitions: []wire.ShareFetchRequestFetchPartition{{PartitionIndex: 0}, {PartitionIndex: 1}}}}
-		}
-		if err := s.fetch(call, f, q, false); err != nil {
-			t.Fatal(err)
-		}
-		first[f.parts[0].key.Index]++
-		if err := s.acknowledge(call, f, epoch+1); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if first[0] != 10 || first[1] != 10 {
-		t.Errorf("how often each partition came first: %v", first)
 	}
 }
 

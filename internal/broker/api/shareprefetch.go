@@ -16,9 +16,11 @@ func (f *shareCall) prefetch(now time.Time) int {
 	}
 
 	var held share.Prefetched
-	for i := range f.parts {
-		if p := &f.parts[i]; p.err == nil {
-			p.partition.AddPrefetched(&held, f.worker)
+	for partition := range f.parts.holding {
+		before := held.Jobs
+		partition.AddPrefetched(&held, f.worker)
+		if held.Jobs == before {
+			delete(f.parts.holding, partition)
 		}
 	}
 
@@ -30,12 +32,9 @@ func (f *shareCall) prefetch(now time.Time) int {
 	return room
 }
 
-// remaining returns what is left of the result of prefetch once the worker has got some jobs.
+// remaining returns what is left of a limit from prefetch once the worker has got some jobs.
 func (f *shareCall) remaining(prefetch int, got share.Acquisition) int {
-	switch {
-	case prefetch < 0:
-		return prefetch
-	case got.Deliveries > 1 && got.Deliveries >= f.settings.MaxDeliveries:
+	if got.Deliveries > 1 && got.Deliveries >= f.settings.MaxDeliveries {
 		return 0
 	}
 

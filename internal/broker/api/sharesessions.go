@@ -1,8 +1,8 @@
 package api
 
 import (
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -27,6 +27,9 @@ type shareSessions struct {
 	shares *delivery.Set
 	most   int // group.share.max.share.sessions
 
+	// unknown counts the partitions in all sessions that did not exist when they were added.
+	unknown atomic.Int64
+
 	mu       sync.Mutex // guards the rest
 	byMember map[shareMember]*shareSession
 	groups   map[string]int // sessions of each group
@@ -35,14 +38,17 @@ type shareSessions struct {
 // orphanCheck is how often a session without a connection is looked at.
 const orphanCheck = 5 * time.Second
 
+// mostUnknownParts limits shareSessions.unknown. A session has to keep such partitions, because this broker may not have
+// learned of them yet, but clients must not fill the memory with them. Existing partitions have no limit, as in Apache Kafka.
+const mostUnknownParts = 250_000
+
 type shareMember struct{ group, member string }
 
 type shareSession struct {
 	connection uint64
 	worker     *delivery.Worker
 	epoch      int32 // of the next request
-	fetches    int   // how many there were
-	parts      []delivery.Key
+	parts      *shareParts
 }
 
 func newShareSessions(shares *delivery.Set, most int64, r prometheus.Registerer) *shareSessions {
@@ -57,51 +63,76 @@ func newShareSessions(shares *delivery.Set, most int64, r prometheus.Registerer)
 
 // fetch applies a ShareFetch to its session, and sets what f fetches. acks says that the request has acknowledgements.
 func (s *shareSessions) fetch(c *rpc.Call, f *shareCall, q *wire.ShareFetchRequest, acks bool) error {
+	image := f.api.feed.Image()
+	exists := func(id sharePartID) bool {
+		t := image.TopicByID(id.topic)
+		return t != nil && id.index >= 0 && int(id.index) < len(t.Partitions)
+	}
+
+	if unknown := countUnknown(q, exists); unknown > 0 && s.unknown.Load()+unknown > mostUnknownParts {
+		return code.Errorf(code.ShareSessionLimitReached,
+			"the request names %d partitions that do not exist, and all share sessions of a broker may have %d such "+
+				"partitions; refresh the client's metadata", unknown, mostUnknownParts)
+	}
+
+	replaced, err := s.admit(c, f, q, acks)
+	if replaced != nil {
+		replaced.parts.close()
+	}
+	if f.parts != nil {
+		f.parts.update(q, exists)
+	}
+	return err
+}
+
+func countUnknown(q *wire.ShareFetchRequest, exists func(sharePartID) bool) (count int64) {
+	for _, t := range q.Topics {
+		for _, p := range t.Partitions {
+			if !exists(sharePartID{t.TopicId, p.PartitionIndex}) {
+				count++
+			}
+		}
+	}
+
+	return count
+}
+
+// admit finds or begins the session of a ShareFetch. It returns the member's earlier session if a new one has replaced that.
+func (s *shareSessions) admit(
+	c *rpc.Call, f *shareCall, q *wire.ShareFetchRequest, acks bool,
+) (replaced *shareSession, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	id := shareMember{f.group, f.member}
 	session := s.byMember[id]
 	switch epoch := q.ShareSessionEpoch; {
 	case epoch == finalFetchEpoch && session == nil:
-		return code.ShareSessionNotFound
+		return nil, code.ShareSessionNotFound
 	case epoch == finalFetchEpoch:
 		f.last, f.worker = true, session.worker
-		return nil
+		return nil, nil
 	case epoch == initialFetchEpoch && acks:
-		return code.Errorf(code.InvalidRequest, "the first request of a share session cannot acknowledge records")
+		return nil, code.Errorf(code.InvalidRequest, "the first request of a share session cannot acknowledge records")
 	case epoch == initialFetchEpoch:
 		if session == nil {
 			if len(s.byMember) >= s.most {
-				return code.ShareSessionLimitReached
+				return nil, code.ShareSessionLimitReached
 			}
 			s.groups[f.group]++
 		}
 		_, ownLocks := q.Tags.Field(tagged.OwnLocks)
-		session = &shareSession{worker: s.shares.Join(f.group, f.member, ownLocks)}
+		replaced = session
+		session = &shareSession{worker: s.shares.Join(f.group, f.member, ownLocks), parts: newShareParts(&s.unknown)}
 		s.byMember[id] = session
 		s.bind(c.Conn, id, session)
 	case session == nil:
-		return code.ShareSessionNotFound
+		return nil, code.ShareSessionNotFound
 	case session.epoch != epoch:
-		return code.InvalidShareSessionEpoch
+		return nil, code.InvalidShareSessionEpoch
 	}
 	s.advance(c, f, session)
-	for i := range q.Topics {
-		for _, p := range q.Topics[i].Partitions {
-			if k := (delivery.Key{Group: f.group, Topic: q.Topics[i].TopicId, Index: p.PartitionIndex}); !slices.Contains(session.parts, k) {
-				session.parts = append(session.parts, k)
-			}
-		}
-	}
-	for _, t := range q.ForgottenTopicsData {
-		session.parts = slices.DeleteFunc(session.parts, func(k delivery.Key) bool { return k.Topic == t.TopicId && slices.Contains(t.Partitions, k.Index) })
-	}
-	f.parts = make([]sharePart, len(session.parts))
-	session.fetches++
-	for i, k := range session.parts { // another partition comes first each time
-		f.parts[(i+session.fetches)%len(f.parts)].key = k
-	}
-	return nil
+	f.parts = session.parts
+	return replaced, nil
 }
 
 // acknowledge applies a ShareAcknowledge to its session.
@@ -179,6 +210,8 @@ func (s *shareSessions) end(group, member string, connection uint64) {
 		delete(s.groups, group)
 	}
 	s.mu.Unlock()
+
+	session.parts.close()
 	s.shares.Release(time.Now(), session.worker)
 	if empty {
 		s.shares.Leave(group)

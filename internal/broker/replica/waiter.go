@@ -147,6 +147,10 @@ func (h *Watch) Stop() {
 	h.partition = nil
 }
 
+// Wake lists the slot as moved and wakes the waiter, as an event of the partition does. It must not run
+// at the same time as Start.
+func (h *Watch) Wake() { h.mark(nil) }
+
 // mark lists the slot as moved and wakes the waiter. A Waker is added to later instead
 // if that is not nil, and only once until Moved is called.
 func (h *Watch) mark(later *[]Waker) {
