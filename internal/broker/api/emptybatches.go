@@ -2,9 +2,10 @@ package api
 
 import (
 	"github.com/klamm/klamm/internal/broker/replica"
+	"github.com/klamm/klamm/internal/protocol/record"
 )
 
-// Erasure and compaction leave batches without records. Followers need them, but several clients fail on them:
+// Erasure, compaction and deduplication leave batches without records. Followers need them, but several clients fail on them:
 //
 //   - Older releases of sarama and kafkajs take their next offset only from records, and repeat a fetch for ever if its answer
 //     has none (sarama#2053, kafkajs#562).
@@ -13,11 +14,17 @@ import (
 //
 // So a consumer gets no two in a row, and an answer has only an empty one if no record follows, or none is in memory. That one
 // lets a consumer reach the end of the partition, which Kafka Streams and Connect wait for.
+//
+// A batch that has lost its last records is as good as empty for a consumer that has read the others, and then asks for the next
+// offset. If the following batch did not fit into the same answer, that consumer would never get it. So it is left out too.
 
 const (
 	// oldestEmptyFetch is the first version of Fetch whose answer may consist of an empty batch. kafka-go uses earlier ones.
 	// Their consumers wait before the empty batches at the end, until a record follows.
 	oldestEmptyFetch = 11
+	// oldestPromptFetch is the first version of Fetch that gets an answer without records at once. kafkajs uses earlier ones, and
+	// would ask again without a pause until the next record arrives. So those wait as they do at the end of a partition.
+	oldestPromptFetch = 12
 
 	// emptyStep is how much is read at a time where batches are empty, and maxEmptySteps how often. That is enough for two
 	// million of them in a row.
@@ -25,8 +32,67 @@ const (
 	maxEmptySteps = 128
 )
 
-// avoidEmptyBatches changes what the fetch's query has read for a consumer, and may have empty batches, by the rules above.
-func (f *fetch) avoidEmptyBatches(p *replica.Partition, out *replica.ReadResult) error {
+// avoidGaps changes what the fetch's query has read for a consumer by the rules above.
+func (f *fetch) avoidGaps(p *replica.Partition, r *readResult) error {
+	from, isUseless := f.query.Offset, false
+	if next, isFinished := f.finishedBatch(p, &r.ReadResult); isFinished {
+		q := f.query
+		q.Offset, q.FetchedEpoch = next, -1
+
+		var later replica.ReadResult
+		if p.Read(&q, &later) == nil && later.Data.Len() > 0 { // after an error, the next fetch tries again
+			r.Data.Release()
+			r.ReadResult, from = later, next
+		} else {
+			later.Data.Release()
+			isUseless = true
+		}
+	}
+
+	if r.Data.HasEmpty() {
+		if err := f.avoidEmptyBatches(p, from, &r.ReadResult); err != nil {
+			return err
+		}
+		_, hasRecords := r.Data.FirstWithRecords()
+		isUseless = isUseless || !hasRecords && r.Data.Bytes() != nil
+	}
+
+	if isUseless && f.version < oldestPromptFetch {
+		r.useless = r.Data.Len()
+	}
+	return nil
+}
+
+// finishedBatch reports whether a result begins with a batch whose records are all before the query's offset, and returns the
+// offset after it. It leaves the store alone, for the reason in avoidEmptyBatches.
+func (f *fetch) finishedBatch(p *replica.Partition, out *replica.ReadResult) (next int64, isFinished bool) {
+	if out.Remote || out.Data.Len() == 0 || out.Data.FirstOffset() >= f.query.Offset {
+		return -1, false
+	}
+
+	batches := out.Data.Bytes()
+	if batches == nil { // it is a file range
+		q := f.query
+		q.FileRanges, q.FetchedEpoch = false, -1
+		q.MaxBytes, q.MinOne = record.HeaderSize, true
+
+		var first replica.ReadResult
+		defer first.Data.Release()
+		if p.Read(&q, &first) != nil {
+			return -1, false
+		}
+		batches = first.Data.Bytes()
+	}
+
+	b, _, err := record.Next(batches)
+	if err != nil || b.Count() == 0 || p.CountFrom(b, f.query.Offset) > 0 {
+		return -1, false
+	}
+	return b.NextOffset(), true
+}
+
+// avoidEmptyBatches is avoidGaps for a result from an offset on that has empty batches.
+func (f *fetch) avoidEmptyBatches(p *replica.Partition, offset int64, out *replica.ReadResult) error {
 	data := &out.Data
 	if _, found := data.FirstWithRecords(); found {
 		data.DropEmptyRuns()
@@ -36,7 +102,7 @@ func (f *fetch) avoidEmptyBatches(p *replica.Partition, out *replica.ReadResult)
 	// A file range cannot leave anything out. The first read has checked the consumer's epoch, which belongs to its own offset.
 	q := f.query
 	q.FileRanges, q.FetchedEpoch = false, -1
-	q.MaxBytes = min(q.MaxBytes, emptyStep)
+	q.Offset, q.MaxBytes = offset, min(q.MaxBytes, emptyStep)
 
 	var ahead replica.ReadResult
 	defer ahead.Data.Release()

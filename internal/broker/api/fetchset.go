@@ -59,6 +59,7 @@ type fetch struct {
 	minBytes  int
 	maxBytes  int
 	total     int
+	useless   int           // the part of total that has no record for the consumer; see avoidGaps
 	room      int           // how many bytes the response may keep in memory
 	held      int           // how many bytes it keeps
 	waited    time.Duration // for the disk, to read them
@@ -116,8 +117,9 @@ type fetchPart struct {
 // readResult holds the records of one read until the response is sent.
 type readResult struct {
 	replica.ReadResult
-	bytes []byte // sent instead of Data, for old clients
-	pool  *sync.Pool
+	bytes   []byte // sent instead of Data, for old clients
+	pool    *sync.Pool
+	useless int // the size of Data if it should not end the wait, and otherwise 0
 }
 
 // newResult returns a readResult from the pool, which Release gives back.
@@ -140,6 +142,7 @@ func (r *readResult) held() int {
 func (r *readResult) Release() {
 	r.Data.Release()
 	r.bytes, r.Seed = nil, nil
+	r.useless = 0
 	r.pool.Put(r)
 }
 
@@ -168,6 +171,7 @@ func (f *fetch) ask(c *rpc.Call, q *wire.FetchReader, room int) {
 		f.rack = strings.Clone(q.RackID)
 	}
 	f.total, f.held, f.failed, f.flushing, f.given = 0, 0, false, false, f.given[:0]
+	f.useless = 0
 	f.query = replica.ReadQuery{Committed: f.committed, Follower: f.follower, FollowerID: q.ReplicaID, FollowerEpoch: q.ReplicaEpoch, FileRanges: f.version >= oldestBatchFetch}
 	f.query.InOrder = !f.follower && !q.ReadHeld
 	f.query.Class = iosched.Consume
@@ -342,6 +346,7 @@ func (f *fetch) enqueue(slot int32, p *fetchPart) {
 func (f *fetch) drop(p *fetchPart) {
 	if p.result != nil {
 		f.total -= p.size
+		f.useless -= p.result.useless
 		f.held -= p.result.held()
 		p.result.Release()
 		p.result, p.size = nil, 0
@@ -454,7 +459,7 @@ func (f *fetch) read(slot int32, p *fetchPart) {
 	}
 	r := f.api.newResult()
 	q := &f.query
-	q.Offset, q.MaxBytes, q.MinOne = p.offset, min(int(p.maxBytes), f.maxBytes-f.total), f.total == 0 && (f.version >= oldestBatchFetch || f.room >= leastRoom)
+	q.Offset, q.MaxBytes, q.MinOne = p.offset, min(int(p.maxBytes), f.maxBytes-f.total), f.total == f.useless && (f.version >= oldestBatchFetch || f.room >= leastRoom)
 	q.LeaderEpoch, q.FetchedEpoch, q.FollowerStart = p.leaderEpoch, p.fetchedEpoch, p.start
 	if p.throttled = f.follower && f.api.replicas.Throttled(p.partition, q.FollowerID); p.throttled {
 		q.MaxBytes, q.MinOne = 0, false
@@ -475,8 +480,8 @@ func (f *fetch) read(slot int32, p *fetchPart) {
 			err = p.err
 		}
 	}
-	if err == nil && !f.follower && f.version >= oldestBatchFetch && r.Data.HasEmpty() {
-		err = f.avoidEmptyBatches(p.partition, &r.ReadResult)
+	if err == nil && !f.follower && f.version >= oldestBatchFetch && (r.Data.FirstOffset() < p.offset || r.Data.HasEmpty()) {
+		err = f.avoidGaps(p.partition, r)
 	}
 	size := r.Data.Len()
 	if err == nil && size > 0 && f.version < oldestBatchFetch {
@@ -489,6 +494,7 @@ func (f *fetch) read(slot int32, p *fetchPart) {
 	p.looked()
 	p.result, p.size = r, size
 	f.total += size
+	f.useless += r.useless
 	f.held += r.held()
 	f.waited += r.Data.Waited()
 	// Reading again at once would not mend the store. And no event would bring the records that follow those from there.
@@ -572,7 +578,7 @@ func (f *fetch) unflushed() (waits bool) {
 
 // enough reports whether the response can be sent now.
 func (f *fetch) enough() bool {
-	return f.total >= f.minBytes || f.held >= f.room || f.failed || f.hopeless()
+	return f.total-f.useless >= f.minBytes || f.held >= f.room || f.failed || f.hopeless()
 }
 
 // hopeless reports whether waiting is pointless, because this broker has none of the partitions or the client may not
