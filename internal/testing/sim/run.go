@@ -53,6 +53,9 @@ type run struct {
 	eraser   *eraser      // nil in runs without erasures
 	thin     *thin        // nil in runs without an operator
 	switched *switched    // nil unless the run has both an operator and a store
+
+	duplicates *duplicates // nil in runs without a topic that accepts each id once
+
 	// degraded says that a copy of the data or a vote was lost, and that the cluster has not been seen in sync since.
 	degraded bool
 	// cautious says that a partition waits for a second log to compare with, however long that takes.
@@ -160,6 +163,11 @@ func (r *run) run(length time.Duration) []string {
 			return []string{"no topic: " + err.Error()}
 		}
 	}
+	if r.duplicates != nil {
+		if err := r.duplicates.prepare(r); err != nil {
+			return []string{"no topic: " + err.Error()}
+		}
+	}
 	if r.relay != nil {
 		if err := r.prepareRelay(); err != nil {
 			return []string{"no topic: " + err.Error()}
@@ -253,6 +261,9 @@ func (r *run) run(length time.Duration) []string {
 	if r.lookups != nil {
 		r.lookups.start(ctx, late, &sending)
 	}
+	if r.duplicates != nil {
+		r.duplicates.start(ctx, late, &sending)
+	}
 	if r.sharers > 0 {
 		if err := r.load.fromTheStart(late); err != nil {
 			r.problem("the share group cannot be configured: %v", err)
@@ -315,6 +326,11 @@ func (r *run) run(length time.Duration) []string {
 		cancel()
 		if r.lookups != nil {
 			r.lookups.finish(late, r)
+		}
+		if r.duplicates != nil {
+			for _, problem := range r.duplicates.finish(late) {
+				r.problem("%s", problem)
+			}
 		}
 		if r.members > 0 {
 			r.await("consumer", r.load.read)

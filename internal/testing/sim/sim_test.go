@@ -33,6 +33,7 @@ var (
 	erased    = flag.Bool("erasures", false, "erase records in all runs")
 	small     = flag.Bool("small", false, "set the nodes' limits so low that they are reached, in all runs")
 	growing   = flag.Bool("growing", false, "add partitions to a topic with keys, in all runs")
+	repeating = flag.Bool("duplicates", false, "send ids again to a topic with a window, in all runs")
 	keep      = flag.Bool("keep", false, "save histories and logs also when nothing fails")
 )
 
@@ -101,6 +102,9 @@ func simulate(t *testing.T, seed uint64) {
 	if *growing || !*plain && *only == "" && seed%29%5 == 3 {
 		r.grower = newGrower(r)
 	}
+	if *repeating || !*plain && seed%37%3 == 1 {
+		r.duplicates = newDuplicates(r)
+	}
 	if *verbose {
 		r.tell = os.Stderr
 	}
@@ -113,8 +117,9 @@ func simulate(t *testing.T, seed uint64) {
 	}
 	if len(problems) > 0 {
 		t.Logf("the same faults again: make sim SIMTIME=%s SEED=%d SIMFLAGS='-plain=%t -limits=%t -balanced=%t "+
-			"-queues=%t -lookups=%t -erasures=%t -tiered=%t -wal=%t -clocks=%t -small=%t -growing=%t -faults=%s'",
-			*eachTime, seed, *plain, *limits, *balanced, *queued, *lookedUp, *erased, *tiered, *wals, *clocks, *small, *growing, *only)
+			"-queues=%t -lookups=%t -erasures=%t -tiered=%t -wal=%t -clocks=%t -small=%t -growing=%t -duplicates=%t -faults=%s'",
+			*eachTime, seed, *plain, *limits, *balanced, *queued, *lookedUp, *erased, *tiered, *wals, *clocks, *small, *growing,
+			*repeating, *only)
 	}
 	if len(problems) > 0 || *keep {
 		dir, err := r.save()
