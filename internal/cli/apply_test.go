@@ -309,3 +309,38 @@ func TestApplyKeepsAQueuesKindOfLockAndItsPause(t *testing.T) {
 	c.apply(0, exported, "", "nothing to change")
 	c.apply(1, "queues: {new: {attempts: 5000}}", "", "at most 1000")
 }
+
+func TestApplyAddsChangesExportsAndPrunesSchedules(t *testing.T) {
+	t.Parallel()
+	c := startDeclaredCluster(t)
+	const nightly = `queues:
+  reports:
+    ttl: 15m
+    dedup: 1h
+    schedules:
+      nightly: {cron: 30 2 * * *, zone: Europe/Berlin, ttl: 2h, key: !!binary /wA=, value: "", headers: {a: [b, c], d: e}}
+`
+	c.apply(1, "queues: {reports: {schedules: {a: {cron: 0 0 30 2 *}, b: {cron: '@daily', zone: Berlin}, c: {ttl: 0}}}}", "",
+		"never occurs", `zone "Berlin" is unknown`, "cron", "from 1ms")
+	c.apply(0, nightly, "", "schedule +reports/nightly", `cron: 30 2 \* \* \*`)
+	c.run("queue describe reports", "time to live +15 min", "deduplication +1 h")
+	c.run("queue schedule list -o wide", `reports +nightly +30 2 \* \* \* +Europe/Berlin .* 2 h`)
+
+	c.expect(0, "line 1\n\x00 2\n", "queue schedule add reports extra --cron @hourly -H x-message-ttl=5")
+	exported := c.run("cluster export --only topics,queues", "ttl: 15m", "dedup: 1h", "key: !!binary /wA=", "ttl: 2h", "extra:")
+	if strings.Contains(exported, "reports.later") {
+		t.Errorf("got\n%s", exported)
+	}
+	c.apply(0, exported, "", "nothing to change")
+
+	// Only pruning removes a schedule, and only from a queue that declares its schedules.
+	c.apply(0, strings.Replace(nightly, "30 2", "45 3", 1), "", `cron: 30 2 .* -> 45 3`, "only pruning removes them: extra")
+	c.apply(0, "queues: {reports: }", "--prune --prefix reports")
+	c.apply(app.ExitRefused, nightly, "--prune --prefix reports", "reports/extra")
+	c.apply(0, strings.Replace(nightly, "d: e", "d: f", 1), "--prune --prefix reports -y", "its job changes")
+	if left := c.run("queue schedule list -o name"); left != "reports/nightly\n" {
+		t.Errorf("the schedules are %q", left)
+	}
+
+	c.apply(0, "topics: {clicks: {config: {klamm.dedup.window.ms: 1h}}}", "")
+}

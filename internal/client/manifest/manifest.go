@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/klamm/klamm/internal/client/reconcile"
+	"github.com/klamm/klamm/internal/client/schedules"
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/client/users"
 	"github.com/klamm/klamm/internal/security/acl"
@@ -144,6 +145,8 @@ type Queue struct {
 	Group reconcile.Values
 	// Owner is the owner of its delay topic, or empty.
 	Owner string
+	// Schedules are by name. The map is nil if the files say nothing about them.
+	Schedules map[string]schedules.Definition
 }
 
 // The states of a connector.

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/protocol/copying"
+	"github.com/klamm/klamm/internal/protocol/dedup"
 	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
@@ -137,6 +138,8 @@ func queueFields() []field {
 		{"lock", queues.KeyLock, millis},
 		{"max-run", queue.KeyMaxRun, millis},
 		{"keep-finished", queue.KeyKeepFinished, millis},
+		{"ttl", queue.KeyTTL, millis},
+		{"dedup", dedup.KeyWindow, millis},
 	}
 }
 
@@ -145,18 +148,20 @@ const strictOrder = "key_strict"
 
 // configWith returns the configuration that the key of a field belongs to.
 func (q Queue) configWith(key string) reconcile.Values {
-	if key == queue.KeyKeepFinished {
+	if key == queue.KeyKeepFinished || key == queue.KeyTTL || key == dedup.KeyWindow {
 		return q.Configs
 	}
 	return q.Group
 }
 
 func (l *loader) queue(n node) {
-	n.allow(fieldNames(queueFields(), "ordered", "partitions", "replicas", "owner", "config", "group-config")...)
+	n.allow(fieldNames(queueFields(), "ordered", "partitions", "replicas", "owner", "config", "group-config", "schedules")...)
 	q := Queue{
 		Topic: l.topicSettings(Queues, n.key, n),
 		Group: l.config(Queues, n.key, n.get("group-config")),
 		Owner: n.get("owner").text(),
+
+		Schedules: l.schedules(n.key, n.get("schedules")),
 	}
 
 	set := func(from node, key, value string) {

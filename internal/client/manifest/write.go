@@ -165,6 +165,7 @@ func queueNode(q Queue) *yaml.Node {
 	m.addText("owner", q.Owner)
 	m = append(m, topicNode(q.Topic).Content...)
 	m.add("group-config", byName(q.Group, scalar))
+	m.add("schedules", byName(q.Schedules, scheduleNode))
 	return m.node()
 }
 

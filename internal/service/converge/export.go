@@ -69,6 +69,7 @@ func Export(ctx context.Context, c Cluster, sections []manifest.Section, prefixe
 		{e.wants(manifest.Quotas), e.quotas},
 		{e.wants(manifest.Topics, manifest.Queues, manifest.Schemas), e.findHiddenTopics},
 		{e.wants(manifest.Topics, manifest.Queues, manifest.Groups), e.topicsAndGroups},
+		{e.wants(manifest.Queues), e.schedules},
 		{e.wants(manifest.Schemas), e.schemas},
 		{e.wants(manifest.Connectors), e.connectors},
 	} {

@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client/impact"
 	"github.com/klamm/klamm/internal/client/manifest"
 	"github.com/klamm/klamm/internal/client/reconcile"
+	"github.com/klamm/klamm/internal/client/schedules"
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/client/teams"
 	"github.com/klamm/klamm/internal/client/users"
@@ -97,6 +98,9 @@ type planner struct {
 	users users.Users
 	self  string // the client's user, if it is known
 
+	// schedules has the present ones of each queue that declares its schedules.
+	schedules map[string]map[string]schedules.Definition
+
 	teamsHidden error // the refusal, if the client may not list the teams
 
 	pointsRetention string       // see readPointsRetention
@@ -124,6 +128,7 @@ func NewPlan(ctx context.Context, c Cluster, files *manifest.Manifest, o Options
 		p.planTeamRights,
 		p.planUsers,
 		p.planSchemas,
+		p.planSchedules,
 		p.planConnectors,
 		p.planPruning,
 		p.addImpacts,

@@ -37,6 +37,7 @@ func (p *planner) planPruning(ctx context.Context) error {
 			"complete them, and remove the key incomplete")
 	}
 	p.warnOfExtraACLs()
+	p.pruneSchedules(ctx)
 
 	// Each goes before what it uses, and rights go before the denials and quotas that limit them.
 	for _, part := range []struct {

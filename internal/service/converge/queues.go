@@ -85,9 +85,6 @@ func partsOf(name, deadTopic string, q manifest.Queue) []queues.Part {
 		if q.Owner != "" {
 			part.Configs[delay.KeyOwner] = q.Owner
 		}
-		if limit, ok := q.Configs[queues.KeyMaxBytes]; ok {
-			part.Configs[queues.KeyMaxBytes] = limit
-		}
 	}
 	return parts
 }

@@ -7,8 +7,10 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/client/manifest"
+	"github.com/klamm/klamm/internal/client/queues"
 	"github.com/klamm/klamm/internal/client/reconcile"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/protocol/dedup"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 	"github.com/klamm/klamm/internal/protocol/queue"
@@ -25,13 +27,16 @@ func isOfStreams(topic string) bool {
 	return slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(topic, suffix) })
 }
 
-// implied returns the configs that brokers add to a queue or a delay topic. all has the target of the latter.
+// implied returns the configs that brokers add to a queue, a topic with deduplication or a delay topic. all has the
+// target of the last.
 func implied(configs reconcile.Values, all ...map[string]reconcile.Topic) reconcile.Values {
 	const maxBytes = "max.message.bytes"
 
 	switch {
 	case queue.IsQueue(configs):
 		return queue.KeepAll()
+	case delay.Target(configs) == "" && dedup.Window(configs) > 0:
+		return reconcile.Values{queues.KeyTimestampType: "LogAppendTime"}
 	case delay.Target(configs) == "":
 		return reconcile.Values{}
 	}
