@@ -111,7 +111,10 @@ func (o *observed) send(web *http.Client, service, route, body string) (status i
 	kind := "application/json"
 	switch {
 	case service == services.Console:
-		name := map[string]string{"/connector": "copy", "/queue/dead": "emails", "/topic/pending": "emails.later"}[path]
+		name := map[string]string{
+			"/connector": "copy", "/topic/pending": "emails.later",
+			"/queue": "emails", "/queue/dead": "emails", "/queue/schedules": "emails",
+		}[path]
 		path = "/api/v1" + path + "?topic=orders&partition=0&offset=0&id=1&name=" + cmp.Or(name, "orders")
 	case service == services.REST && strings.HasPrefix(path, "/topics/"):
 		kind = "application/vnd.kafka.binary.v2+json"

@@ -47,6 +47,8 @@ var parameters = map[string]string{
 	"/topic/config":        "name=$/topics:name",
 	"/topic/groups":        "name=orders",
 	"/topic/impact":        "name=orders&delete name=orders&key=retention.ms&value=1",
+	"/queue":               "name=$/queues:queue",
+	"/queue/schedules":     "name=$/queues:queue",
 	"/queue/dead":          "name=$/queues:queue",
 	"/topic/jobs":          "name=$/topics:name",
 	"/topic/pending":       "name=emails.later",

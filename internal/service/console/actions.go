@@ -68,6 +68,9 @@ func actions() map[string]condition {
 		"/queue/resume":      allOf(topic(auth.DescribeConfigs), group(auth.AlterConfigs)),
 		"/transaction/abort": has(auth.Write, auth.TransactionalID),
 
+		"/queue/schedule/add":    maySchedule,
+		"/queue/schedule/remove": maySchedule,
+
 		"/subject/register":    onSubject(topic(auth.Write)),
 		"/subject/delete":      onSubject(topic(auth.Delete)),
 		"/subject/level":       maySetLevel,
@@ -160,6 +163,11 @@ func onTopics(join func(...condition) condition, holds condition) condition {
 // maySettle is about the transaction that takes dead jobs off a queue.
 func maySettle(q *request, t target) (bool, error) {
 	return on(queues.SettlerID(t.name), allOf(has(auth.Write, auth.TransactionalID), has(auth.Read, auth.Group)))(q, t)
+}
+
+// maySchedule is about the topic that has a queue's schedules.
+func maySchedule(q *request, t target) (bool, error) {
+	return on(queues.DelayTopic(t.name), allOf(has(auth.Write, auth.Topic), has(auth.Read, auth.Topic)))(q, t)
 }
 
 func mayRedrive(q *request, t target) (bool, error) {

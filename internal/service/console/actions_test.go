@@ -45,6 +45,8 @@ var actionRights = []struct{ path, target, rights, body string }{
 		"write txn:q.klamm-dead-jobs, read group:q.klamm-dead-jobs", ""},
 	{"/queue/pause", "q", "alter-configs group:q", ""},
 	{"/queue/resume", "q", "alter-configs group:q", ""},
+	{"/queue/schedule/add", "q", "write topic:q.later, read topic:q.later", ""},
+	{"/queue/schedule/remove", "q", "write topic:q.later, read topic:q.later", ""},
 	{"/group/redrive", "q", "write topic:q, describe-configs group:q, read topic:_klamm_dead_letters, read group:klamm-redrive-q", ""},
 	{"/stop/accept", "", "write topic:_klamm_losses", ""},
 	{"/transaction/abort", "x", "write txn:x", ""},

@@ -13,12 +13,16 @@ const deadJobsShown = 1000
 func queueRoutes() []route {
 	return []route{
 		{"GET /queues", reads, listQueues},
+		{"GET /queue", reads, describeQueue},
 		{"POST /queue/create", changes, createQueue},
 		{"POST /queue/pause", changes, pauseQueue},
 		{"POST /queue/resume", changes, resumeQueue},
 		{"GET /queue/dead", reads, listDeadJobs},
 		{"POST /queue/retry", changes, retryDeadJobs},
 		{"POST /queue/discard", changes, discardDeadJobs},
+		{"GET /queue/schedules", reads, listSchedules},
+		{"POST /queue/schedule/add", changes, addSchedule},
+		{"POST /queue/schedule/remove", changes, removeSchedule},
 	}
 }
 
@@ -49,6 +53,10 @@ func listQueues(q *request) (any, error) {
 	}
 
 	return list{rows, len(names)}, nil
+}
+
+func describeQueue(q *request) (any, error) {
+	return queues.Describe(q.ctx, q.client, q.query.Get("name"))
 }
 
 func createQueue(q *request) (any, error) {
@@ -87,7 +95,7 @@ func listDeadJobs(q *request) (any, error) {
 	}{jobs, more}, err
 }
 
-// deadJobs selects all dead jobs of a queue, or those with some ids.
+// deadJobs selects all dead jobs of a queue, or those with some ids or places.
 type deadJobs struct {
 	Name string
 	IDs  []string

@@ -94,6 +94,7 @@ const ofTopics: Use[] = [
 ];
 
 const paused = fields('queue list', 'paused');
+const schedules = fields('queue schedule list', 'name', 'cron', 'zone', 'value', 'ttl_ms');
 
 /** Adds a dead job to the queue emails, which has none. */
 async function addDeadJob(klamm: Klamm): Promise<void> {
@@ -110,6 +111,11 @@ const ofQueues: Use[] = [
   },
   { source: 'queues/index', path: '/queues', button: 'Pause emails', state: paused },
   { source: 'queues/index', path: '/queues', button: 'Resume emails', state: paused },
+  {
+    source: 'queues/Schedules', path: '/queues/emails', button: 'Add schedule', state: schedules,
+    fill: { Name: 'yearly', 'Cron expression': '0 0 29 2 *', 'Time zone': 'Asia/Tokyo', Job: "it's time", 'Time to live': '1h' },
+  },
+  { source: 'queues/Schedules', path: '/queues/emails', button: 'Remove schedule yearly', state: schedules },
 ];
 
 const deadLetter = JSON.stringify({

@@ -54,3 +54,25 @@ test('dead jobs show their reasons as text, and are retried or discarded one by 
   await expect(page.getByText('No dead jobs')).toBeVisible();
   klamm.run(['queue', 'delete', 'bills', '-y']);
 });
+
+test("a queue's page has its settings, and its schedules with their runs", async ({ page, klamm }) => {
+  klamm.run(['queue', 'create', 'reports', '--ttl', '15m', '--dedup', '1h']);
+  klamm.run(['queue', 'schedule', 'add', 'reports', 'often', '--cron', '* * * * * *', '--value', '<b>sales</b>']);
+
+  await page.goto(`${klamm.url}/queues`);
+  await page.getByRole('link', { name: 'reports', exact: true }).click();
+  await expect(page.getByText(/time to live 15.*deduplication 1/)).toBeVisible();
+
+  const rows = page.getByRole('table', { name: 'Schedules' }).locator('tbody tr');
+  await expect(rows).toHaveText([/often.*UTC(.*\d\d:\d\d:\d\d){2}.*<b>sales<\/b>/], { timeout: 30_000 });
+  await inspect(page, 'schedules');
+
+  const dialog = page.getByRole('dialog');
+  await page.getByRole('button', { name: 'Add schedule' }).click();
+  await dialog.getByLabel('Name').fill('never');
+  await dialog.getByLabel('Cron expression').fill('0 0 30 2 *');
+  await dialog.getByLabel('Job', { exact: true }).fill('x');
+  await dialog.getByRole('button', { name: 'Add' }).click();
+  await expect(dialog.getByText(/never occurs/)).toBeVisible();
+  klamm.run(['queue', 'delete', 'reports', '-y']);
+});

@@ -1,7 +1,7 @@
 import { useState, type ReactNode } from 'react';
 import { post, useGet, type List } from '../../lib/api';
 import { klamm } from '../../lib/command';
-import { count, plural, unknown } from '../../lib/format';
+import { count, duration, plural, unknown } from '../../lib/format';
 import { Link, href } from '../../lib/router';
 import { visible } from '../../lib/text';
 import type { PageProps } from '../../shell/sections';
@@ -12,6 +12,7 @@ import { Empty, Loaded } from '../../ui/States';
 import { Filter, Pager, Table, useListParams, type Column } from '../../ui/Table';
 import { Status, Text } from '../../ui/Text';
 import { DeadJobs, RetryDialog } from './DeadJobs';
+import { Schedules } from './Schedules';
 
 interface Queue {
   queue: string;
@@ -23,6 +24,8 @@ interface Queue {
   workers: number;
   delay_topic: string;
   paused: boolean;
+  ttl_ms: number;
+  dedup_ms: number;
   problems: string[];
 }
 
@@ -100,7 +103,7 @@ function Actions({ queue }: { queue: Queue }): ReactNode {
 }
 
 const columns: Column<Queue>[] = [
-  { title: 'Queue', cell: (q) => <Link to={href(['topics', q.queue])}><Text value={q.queue} /></Link> },
+  { title: 'Queue', cell: (q) => <Link to={href(['queues', q.queue])}><Text value={q.queue} /></Link> },
   { title: 'Waiting', kind: 'number', cell: (q) => amount(q.waiting, ['topics', q.queue], q.estimated) },
   { title: 'Delayed', kind: 'number', cell: (q) => amount(q.delayed, ['topics', q.delay_topic], q.estimated) },
   { title: 'Running', kind: 'number', cell: (q) => amount(q.running, ['groups', q.queue]) },
@@ -142,7 +145,29 @@ function QueueList(): ReactNode {
   );
 }
 
-/** The job queues with the numbers of their jobs, or the dead jobs of one. */
+function factsOf(queue: Queue): string {
+  const length = (millis: number): string => (millis > 0 ? duration(millis / 1000) : 'off');
+  return [
+    `${count(queue.waiting)} waiting`,
+    `${count(queue.delayed)} delayed`,
+    `${count(queue.running)} running`,
+    `${count(queue.dead)} dead`,
+    `time to live ${length(queue.ttl_ms)}`,
+    `deduplication ${length(queue.dedup_ms)}`,
+  ].join(' · ');
+}
+
+function QueuePage({ name }: { name: string }): ReactNode {
+  const queue = useGet<Queue>('/queue', { name }, { every: 5000 });
+  return (
+    <Page title={name} facts={queue.data && factsOf(queue.data)} actions={<Link to={href(['topics', name])}>Its topic</Link>}>
+      <Schedules name={name} />
+      <DeadJobs name={name} />
+    </Page>
+  );
+}
+
+/** The job queues with the numbers of their jobs, or the schedules and the dead jobs of one. */
 export default function Queues({ path: [name] }: PageProps): ReactNode {
-  return name === undefined ? <QueueList /> : <DeadJobs name={name} />;
+  return name === undefined ? <QueueList /> : <QueuePage name={name} />;
 }
