@@ -20,6 +20,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/scheduler"
+	"github.com/klamm/klamm/internal/testing/skew"
 )
 
 // Transactions write delayed records to one topic, and schedulers that are killed and paused move them to another.
@@ -34,8 +35,9 @@ const (
 // delayed checks that a committed record arrives once, never early, and within a second while all is well, and that an aborted
 // one never arrives.
 type delayed struct {
-	load *load
-	said *journal // the log of all schedulers
+	load   *load
+	said   *journal // the log of all schedulers
+	clocks [schedulers]skew.Clock
 
 	mu       sync.Mutex // guards what follows
 	records  []*delayedRecord
@@ -58,7 +60,7 @@ func (d *delayed) schedule(faults, ctx context.Context, process int) {
 
 	for ctx.Err() == nil {
 		life, kill := context.WithCancel(ctx)
-		s := d.newScheduler(name)
+		s := d.newScheduler(name, &d.clocks[process%schedulers])
 		var running sync.WaitGroup
 		running.Go(func() { s.Run(life) })
 
@@ -77,9 +79,25 @@ func (d *delayed) schedule(faults, ctx context.Context, process int) {
 	}
 }
 
-func (d *delayed) newScheduler(name string) *scheduler.Service {
+// turnClocksBack makes the schedulers' clocks jump until faults ends, in a run with wrong clocks. They are never ahead, so
+// that the checks can tell what is early.
+func (d *delayed) turnClocksBack(faults context.Context) {
+	const farthest = 10 * time.Second
+
+	r := rand.New(rand.NewPCG(d.load.seed, 231))
+	for d.load.c.now != nil && backoff.Sleep(faults, time.Duration(r.Int64N(int64(farthest)))) {
+		d.clocks[r.IntN(schedulers)].Set(-time.Duration(r.Int64N(int64(farthest))))
+	}
+
+	for i := range d.clocks {
+		d.clocks[i].Set(0)
+	}
+}
+
+func (d *delayed) newScheduler(name string, clock *skew.Clock) *scheduler.Service {
 	connect := d.load.c.Net.dialer(name, d.load.c.Net.boot(name))
 	options, _ := scheduler.ParseOptions(nil, "")
+	options.Now = clock.Now
 	s, err := scheduler.New(options, service.Env{
 		Client:  map[string]string{"bootstrap.servers": strings.Join(d.load.c.Servers(), ",")},
 		Logger:  slog.New(d.said),

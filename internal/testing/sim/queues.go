@@ -9,16 +9,18 @@ import (
 	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
-// queues is the load of a job queue: delayed records, and share groups with retries.
+// queues is the load of a job queue: delayed records, schedules, and share groups with retries.
 type queues struct {
-	delayed delayed
-	jobs    jobs
+	delayed   delayed
+	jobs      jobs
+	scheduled *scheduled
 }
 
 func newQueues(l *load) *queues {
 	return &queues{
-		delayed: delayed{load: l, said: &journal{began: l.began}},
-		jobs:    jobs{load: l, accepted: map[int]bool{}},
+		delayed:   delayed{load: l, said: &journal{began: l.began}},
+		jobs:      jobs{load: l, accepted: map[int]bool{}},
+		scheduled: newScheduled(l),
 	}
 }
 
@@ -32,6 +34,7 @@ func (q *queues) prepare(r *run) error {
 		r.create(delayedTopic, dueParts, delay.KeyTarget+"="+dueTopic),
 		r.create(jobsTopic, 1, q.jobs.topicConfigs()...),
 		q.jobs.configure(ctx),
+		q.scheduled.prepare(r),
 	)
 }
 
@@ -43,6 +46,10 @@ func (q *queues) start(faults, late context.Context, sending, others *sync.WaitG
 		others.Go(func() { q.delayed.schedule(faults, late, 201+i) })
 	}
 
+	sending.Go(func() { q.delayed.turnClocksBack(faults) })
+	sending.Go(func() { q.scheduled.write(faults, late) })
+	others.Go(func() { q.scheduled.read(late) })
+
 	sending.Go(func() { q.jobs.write(faults, late) })
 	for i := range jobWorkers {
 		others.Go(func() { q.jobs.work(late, 210+i) })
@@ -51,5 +58,5 @@ func (q *queues) start(faults, late context.Context, sending, others *sync.WaitG
 
 // finish returns what went wrong, once the writers have ended.
 func (q *queues) finish(ctx context.Context) []string {
-	return slices.Concat(q.delayed.finish(ctx), q.jobs.finish(ctx))
+	return slices.Concat(q.delayed.finish(ctx), q.scheduled.finish(), q.jobs.finish(ctx))
 }
