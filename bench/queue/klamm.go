@@ -2,15 +2,22 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"log"
 	"path/filepath"
+	"strconv"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/queues"
+	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/kafka/sharemember"
+	"github.com/klamm/klamm/internal/protocol/dedup"
+	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/testing/launcher"
 )
 
@@ -32,12 +39,25 @@ func (b *bench) startKlamm(ctx context.Context) (s side, err error) {
 
 	s.send = func(ctx context.Context, l load) error { return sendToKlamm(ctx, config, l) }
 	s.work = func(ctx context.Context, l load) error { return workOnKlamm(ctx, cl, l) }
-	_, err = queues.Create(ctx, cl, name, queues.Spec{})
-	return s, err
+	if _, err := queues.Create(ctx, cl, name, queues.Spec{}); err != nil || !*ids {
+		return s, err
+	}
+
+	window := []kadm.AlterConfig{{Name: dedup.KeyWindow, Value: new(fmt.Sprint(time.Hour.Milliseconds()))}}
+	altered, err := cl.Admin.AlterTopicConfigs(ctx, window, name)
+	if err != nil {
+		return s, err
+	}
+	return s, altered[0].Err
 }
 
 func sendToKlamm(ctx context.Context, config *client.Config, l load) error {
-	cl, err := config.Connect(ctx, kgo.ProducerLinger(0), kgo.MaxBufferedRecords(l.window))
+	opts := []kgo.Opt{kgo.ProducerLinger(0), kgo.MaxBufferedRecords(l.window)}
+	if *ids {
+		opts = append(opts, records.FixedPartitioner())
+	}
+
+	cl, err := config.Connect(ctx, opts...)
 	if err != nil {
 		return err
 	}
@@ -45,8 +65,14 @@ func sendToKlamm(ctx context.Context, config *client.Config, l load) error {
 
 	job := make([]byte, jobBytes)
 	var results kgo.FirstErrPromise
-	for range l.jobs {
-		cl.Produce(ctx, &kgo.Record{Topic: name, Value: job}, results.Promise())
+	pass := rand.Text() // no id may come back in a later pass
+	for i := range l.jobs {
+		r := &kgo.Record{Topic: name, Value: job}
+		if *ids {
+			r.Partition = -1
+			r.Headers = []kgo.RecordHeader{{Key: queue.HeaderID, Value: strconv.AppendInt([]byte(pass), int64(i), 10)}}
+		}
+		cl.Produce(ctx, r, results.Promise())
 	}
 
 	return results.Err()

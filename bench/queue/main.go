@@ -33,6 +33,7 @@ const (
 var (
 	klamm = flag.String("klamm", "./klamm", "the klamm binary")
 	port  = flag.Int("port", 21840, "the first of four free ports")
+	ids   = flag.Bool("dedup", false, "give Klamm's queue a window of an hour, and each of its jobs an id")
 )
 
 // load is one row of the comparison. A sender and a worker each have up to window jobs under way.

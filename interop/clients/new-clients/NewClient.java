@@ -49,6 +49,7 @@ public class NewClient {
         }
       }
     });
+    duplicates();
     cell("describe-cluster", () -> {
       DescribeClusterResult d = admin.describeCluster();
       check(d.nodes().get().size() == nodes && d.nodes().get().contains(d.controller().get()), "nodes " + d.nodes().get() + ", controller " + d.controller().get());
@@ -73,6 +74,46 @@ public class NewClient {
     cell("no-complaints", () -> {
       List<String> lines = Files.exists(Path.of(args[1])) ? Files.readAllLines(Path.of(args[1])) : List.of();
       check(lines.isEmpty(), lines.isEmpty() ? "" : lines.size() + " lines, first: " + lines.get(0));
+    });
+  }
+
+  /** An idempotent producer keeps its sequence numbers through dropped records, and a consumer reaches the end. */
+  static void duplicates() throws Exception {
+    TopicPartition p = new TopicPartition("new-once-" + UUID.randomUUID().toString().substring(0, 8), 0);
+    try {
+      admin.createTopics(List.of(new NewTopic(p.topic(), 1, replicas).configs(Map.of("klamm.dedup.window.ms", "600000")))).all().get();
+    } catch (java.util.concurrent.ExecutionException e) {
+      if (!e.getMessage().contains("Unknown topic config name")) throw e;
+      System.out.println("skip " + client + "/duplicates"); // Apache Kafka has no windows
+      return;
+    }
+
+    cell("duplicates", () -> {
+      try (Producer<String, String> producer = producer(Map.of("compression.type", "zstd", "linger.ms", 1000))) {
+        // The batches lose their first, middle and last records, and several in a row lose all.
+        for (String batch : List.of("abc", "ad", "eaf", "ga", "a", "cb", "ab", "h", "ia", "h")) {
+          List<java.util.concurrent.Future<RecordMetadata>> sent = new ArrayList<>();
+          for (String id : batch.split("")) {
+            ProducerRecord<String, String> record = new ProducerRecord<>(p.topic(), id);
+            record.headers().add("x-message-id", id.getBytes());
+            sent.add(producer.send(record));
+          }
+          producer.flush();
+          for (var s : sent) s.get();
+        }
+      }
+
+      Map<String, Object> config = Map.of("bootstrap.servers", servers, "auto.offset.reset", "earliest", "fetch.max.wait.ms", 10);
+      try (Consumer<String, String> consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
+        consumer.assign(List.of(p));
+        long last = consumer.endOffsets(List.of(p)).get(p);
+        StringBuilder got = new StringBuilder();
+        for (long end = System.nanoTime() + 20_000_000_000L; consumer.position(p) < last && System.nanoTime() < end;) {
+          for (var r : consumer.poll(Duration.ofMillis(50))) got.append(r.value());
+        }
+        check(got.toString().equals("abcdefghi"), "consumed " + got);
+        check(consumer.position(p) == last, "the consumer stays at offset " + consumer.position(p) + " of " + last);
+      }
     });
   }
 

@@ -15,6 +15,15 @@ N = 50
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 VALUES = {b"v%d" % i for i in range(N)}
 
+# Batches of ids for a topic with a window. They lose their first, middle and last records, and several in a row lose all.
+BATCHES = ["abc", "ad", "eaf", "ga", "a", "cb", "ab", "h", "ia", "h"]
+ONCE = "abcdefghi"
+WINDOW = {"klamm.dedup.window.ms": "600000"}
+
+
+class Skipped(Exception):
+    """The broker lacks a feature that only Klamm has."""
+
 
 def name(kind):
     return f"new-{kind}-{uuid.uuid4().hex[:10]}"
@@ -36,6 +45,8 @@ def cell(client, what, check, *args):
     try:
         check(*args)
         print(f"ok {client}/{what} {time.time() - start:.1f}s")
+    except Skipped:
+        print(f"skip {client}/{what}")
     except Exception as e:
         print(f"FAIL {client}/{what}: {type(e).__name__} {str(e)[:200]}".replace("\n", " "))
 
@@ -194,6 +205,33 @@ def confluent():
             assert high == i + 1, f"the end is {high} after {i + 1} acknowledged records"
         c.close()
 
+    def duplicates():
+        """An idempotent producer keeps its sequence numbers through dropped records, and a consumer reaches the end."""
+        topic = name("once")
+        try:
+            admin.create_topics([NewTopic(topic, 1, RF, config=WINDOW)])[topic].result(10)
+        except KafkaException as e:
+            if "Unknown topic config name" in e.args[0].str():
+                raise Skipped from e
+            raise
+
+        errors = []
+        p = Producer({**common, "enable.idempotence": True, "compression.type": "lz4", "linger.ms": 1000})
+        p.list_topics(topic, timeout=60)
+        for batch in BATCHES:
+            for letter in batch:
+                p.produce(topic, letter, partition=0, headers={"x-message-id": letter}, on_delivery=lambda e, m: e and errors.append(e))
+            assert p.flush(60) == 0 and not errors, f"not delivered: {errors[:1]}"
+
+        c = Consumer({**common, "group.id": "unused", "enable.partition.eof": True, "fetch.wait.max.ms": 10})
+        c.assign([TopicPartition(topic, 0, 0)])
+        got = ""
+        while (m := c.poll(20)) is not None and not m.error():
+            got += m.value().decode()
+        c.close()
+        assert got == ONCE, f"consumed {got}"
+        assert m is not None and m.error().code() == KafkaError._PARTITION_EOF, "the consumer does not reach the end"
+
     def describe_cluster():
         m = admin.list_topics(timeout=60)
         check_nodes(list(m.brokers), m.controller_id)
@@ -222,6 +260,7 @@ def confluent():
     if confluent_kafka.libversion()[1] >= 0x020C0000:
         cell(client, "consumer-protocol", consumer_protocol)
     cell(client, "transactions", transactions)
+    cell(client, "duplicates", duplicates)
     cell(client, "own-record", sees_own_record)
     cell(client, "describe-cluster", describe_cluster)
     if NODES > 1:
