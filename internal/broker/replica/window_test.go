@@ -415,6 +415,21 @@ func TestDeleteRecordsKeepsTheWindow(t *testing.T) {
 	})
 }
 
+func TestLaterDefaultsOfTheBrokersDoNotRemoveTheWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newWindowed(t, 1)
+		for key, value := range map[string]string{
+			"log.cleanup.policy": "compact,delete", "log.retention.bytes": "1", "log.retention.ms": "1000",
+		} {
+			c.apply(&wire.ConfigRecord{ResourceType: metadata.BrokerResource, Name: key, Value: &value})
+		}
+
+		if o := c.leader("t").Options(); o.Compact || o.RetentionBytes != -1 || o.RetentionMs != testWindow.Milliseconds() {
+			t.Errorf("the log has compaction %t, retention.bytes=%d and retention.ms=%d", o.Compact, o.RetentionBytes, o.RetentionMs)
+		}
+	})
+}
+
 func TestBeyondTheLimitTheOldestIDsAreEvictedAndCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newWindowed(t, 1, dedup.KeyMaxIDs+"=2")
