@@ -159,6 +159,7 @@ func (r *replaying) run(c *cobra.Command) error {
 // checkTimestamps warns if the target topic replaces them. Whoever may not read its settings can still write to it.
 func (r *replaying) checkTimestamps(ctx context.Context, to *client.Client) {
 	if _, actual, _ := describeConfigs(ctx, to, r.to); actual[keyTimestampType] == "LogAppendTime" {
+		warnOfWindow(r.App, r.to, actual) // a topic with a window has that type
 		warnOfAppendTime(r.App, r.to)
 	}
 }

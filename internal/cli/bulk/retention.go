@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/protocol/dedup"
 	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
@@ -42,11 +43,22 @@ func (i *importing) checkExisting(ctx context.Context) error {
 			i.topic, wanted.alterCommand(i.topic))
 	}
 
+	if !i.keepOffsets {
+		warnOfWindow(i.app, i.topic, actual)
+	}
 	if actual[keyTimestampType] == "LogAppendTime" && !i.summary.oldest.IsZero() && !i.keepOffsets {
 		warnOfAppendTime(i.app, i.topic)
 		delete(actual, keyRetentionMs)
 	}
 	return i.checkRetention(actual)
+}
+
+// warnOfWindow tells the user if a topic that exists has asked to drop duplicates, because they count as written.
+func warnOfWindow(a *app.App, topic string, actual configs) {
+	if dedup.Window(actual) > 0 {
+		a.Say("warning: topic %s accepts each id once, so it drops the records that repeat one; to keep them, "+
+			"set %s=0 until the records are copied", topic, dedup.KeyWindow)
+	}
 }
 
 func warnOfAppendTime(a *app.App, topic string) {

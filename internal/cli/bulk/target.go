@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/protocol/copying"
+	"github.com/klamm/klamm/internal/protocol/dedup"
 	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
@@ -55,9 +56,16 @@ func (i *importing) planTopic(ctx context.Context) (topicPlan, error) {
 		return p, nil
 	}
 
-	p.relaxed = i.relax(p.effective())
+	// The original may have accepted an id in several windows, and the import has it within one. Without the window, the
+	// topic can also keep the records' timestamps.
+	unchecked := configs{}
+	if dedup.Window(p.configs) > 0 {
+		unchecked[dedup.KeyWindow] = "0"
+	}
+
+	p.relaxed = i.relax(p.effective()).with(unchecked)
 	maps.DeleteFunc(p.relaxed, func(key, value string) bool {
-		_, err := i.validate(ctx, p.replicas, p.configs.with(configs{key: value}))
+		_, err := i.validate(ctx, p.replicas, p.configs.with(unchecked).with(configs{key: value}))
 		return err != nil
 	})
 	return p, nil
