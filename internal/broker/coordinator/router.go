@@ -36,6 +36,7 @@ type Router struct {
 	groups       *Groups
 	transactions *Transactions
 	shares       *Shares
+	shareBatches shareBatcher
 	watchdog     *Watchdog
 	// uncreated is why a topic could not be created the last time. Clients ask again and again, and each reason is logged once.
 	uncreated atomic.Pointer[string]

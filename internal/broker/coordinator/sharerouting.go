@@ -108,9 +108,7 @@ func (r *Router) askCoordinators(ctx context.Context, q wire.Message, parts []ab
 			}
 			var results []sharestate.Result
 			if leader >= 0 {
-				if response, err := r.cfg.Call(ctx, leader, q); err == nil {
-					results = shareResults(response)
-				}
+				results = r.shareBatches.ask(ctx, r.cfg.Call, leader, q)
 			}
 			for _, i := range list {
 				if parts[i].result.Err = code.CoordinatorNotAvailable; i < len(results) {
