@@ -58,6 +58,7 @@ type Cluster struct {
 	balancer    *balancer.Status  // nil if there is none
 	laterTopics kadm.TopicDetails // as of after the balancer's status; usually nil
 	slowDisks   slowdisk.List     // those that are set aside
+	queues      map[string]bool   // the topics that are job queues
 	balancerErr error             // why the balancer's status is unknown
 	slowDiskErr error             // why slowDisks is unknown
 	withoutDirs unanswered        // the brokers whose log directories are unknown

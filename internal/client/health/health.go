@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
 // The states of a check.
@@ -83,7 +84,7 @@ func Diagnose(ctx context.Context, cl *client.Client, o Options) ([]Finding, err
 	var hiddenTopics int
 	running.checks.Go(func() { hiddenTopics = s.countHiddenTopics(ctx, cl) })
 
-	minISRs, copies := topicSettings(ctx, cl, s.Topics)
+	minISRs, copies := s.topicSettings(ctx, cl)
 	if !restoring {
 		running.start(func() []Result { return client.Map(s.checkMirrors(ctx, cl, copies), Result.onOneLine) })
 	}
@@ -205,16 +206,20 @@ func checkCompaction(ctx context.Context, cl *client.Client, brokers []int32) []
 }
 
 // topicSettings returns min.insync.replicas of all topics for which the brokers report it, and the mirror of each read-only one.
-func topicSettings(ctx context.Context, cl *client.Client, topics kadm.TopicDetails) (
-	minISRs map[string]int, copies map[string]string,
-) {
+// It also notes which topics are queues.
+func (s *Cluster) topicSettings(ctx context.Context, cl *client.Client) (minISRs map[string]int, copies map[string]string) {
 	const atOnce, keyMinISR = 2000, "min.insync.replicas"
-	minISRs = make(map[string]int, len(topics))
+	minISRs = make(map[string]int, len(s.Topics))
 	copies = map[string]string{}
+	s.queues = map[string]bool{}
 
-	for part := range slices.Chunk(topics.Names(), atOnce) {
-		query := settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: part, Keys: []string{keyMinISR, mirroring.KeyName}}
+	keys := []string{keyMinISR, mirroring.KeyName, queue.KeyEnable}
+	for part := range slices.Chunk(s.Topics.Names(), atOnce) {
+		query := settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: part, Keys: keys}
 		for name, of := range settings.Describe(ctx, cl, query) {
+			if queue.IsQueue(map[string]string{queue.KeyEnable: of.Value(queue.KeyEnable)}) {
+				s.queues[name] = true
+			}
 			if n, ok := of.Int(keyMinISR); ok {
 				minISRs[name] = int(n)
 			}
@@ -266,6 +271,11 @@ func (s *Cluster) checkLeaders() Result {
 	elsewhere, led, holds := 0, map[int32]int{}, map[int32]bool{}
 	all := topics.All(s.Topics)
 	for _, p := range all {
+		// A queue keeps its leader for as long as an election would repeat long jobs, and nobody has to act on that.
+		if s.queues[p.Topic] && p.Leader >= 0 && slices.Contains(p.ISR, p.Replicas[0]) {
+			p.Leader = p.Replicas[0]
+		}
+
 		led[p.Leader]++
 		for _, id := range p.Replicas {
 			holds[id] = true

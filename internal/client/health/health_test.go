@@ -135,6 +135,12 @@ func TestHealthWarnsAboutSingleCopiesAndSkewedLeaders(t *testing.T) {
 	if got := s.checkLeaders(); got.Status != StatusWarning || !strings.HasPrefix(got.Try, "klamm partition elect") {
 		t.Errorf("%+v", got)
 	}
+
+	s.queues = map[string]bool{"a": true} // which may be waiting for a long job
+	if got := s.checkLeaders(); strings.HasPrefix(got.Try, "klamm partition elect") {
+		t.Errorf("%+v", got)
+	}
+	s.queues = nil
 	s.Topics["a"].Partitions[1] = kadm.PartitionDetail{Topic: "a", Partition: 1, Leader: 1, Replicas: []int32{1}, ISR: []int32{1}}
 	if got := s.checkCopies(); got.Status != StatusWarning ||
 		got.Detail != "1 of 12 partitions is on one broker only: a/1" || got.Try != "klamm partition move --single-copies" {
