@@ -154,6 +154,9 @@ func Put(ctx context.Context, cl *client.Client, queue, name string, d Definitio
 
 	if f := w.Failure(r.Topic); f != nil {
 		f.What = fmt.Sprintf("could not change schedule %s of queue %s", name, queue)
+		if strings.Contains(f.Try, "--encode") { // the writer's remedy is for klamm produce
+			f.Try = "klamm queue schedule add --encode, which converts JSON with the queue's schema"
+		}
 		return f
 	}
 	return nil

@@ -1,10 +1,12 @@
 package released
 
 import (
+	"errors"
 	"os"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -42,7 +44,9 @@ func TestTheQueuesOfEachReleaseCanGetLeases(t *testing.T) {
 
 	queueRecording.each(t, func(p *program) {
 		stop := p.start(quickShares)
+		p.expectScheduleRefused()
 		p.do("cluster upgrade")
+		p.do("queue schedule add jobs yearly --cron @yearly --value x")
 		p.do("queue alter jobs --max-run 30m --attempts 25")
 
 		p.produce(job("b1"))
@@ -55,6 +59,15 @@ func TestTheQueuesOfEachReleaseCanGetLeases(t *testing.T) {
 		p.expect("jobs after the delay", p.work("jobs", "a2"), []string{"a1, delivery 2", "a2, delivery 1"})
 		p.expect("dead jobs", p.values("dlq.jobs"), []string{"c1"})
 	})
+}
+
+// expectScheduleRefused sends a schedule while a node could still go back to 0.7.
+func (p *program) expectScheduleRefused() {
+	headers := []kgo.RecordHeader{{Key: "x-schedule", Value: []byte("early")}, {Key: "x-deliver-at", Value: []byte("@daily")}}
+	err := p.client().ProduceSync(p.t.Context(), &kgo.Record{Topic: "jobs.later", Headers: headers}).FirstErr()
+	if !errors.Is(err, kerr.InvalidRecord) {
+		p.t.Errorf("before the upgrade, a schedule gets the error %v", err)
+	}
 }
 
 func (p *program) writeQueue(ending os.Signal) {
