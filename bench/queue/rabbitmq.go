@@ -18,8 +18,12 @@ func (b *bench) startRabbitMQ(ctx context.Context) (s side, err error) {
 	}
 
 	s.send, s.work = withChannel(sendToRabbitMQ), withChannel(workOnRabbitMQ)
-	s.pid, err = b.start(ctx, address(1), servers, "run", "rabbitmq", dir, first)
-	return s, err
+	if s.pid, err = b.start(ctx, address(1), servers, "run", "rabbitmq", dir, first); err != nil {
+		return s, err
+	}
+
+	// The queue is created first, because the sender and the worker would race to do it.
+	return s, withChannel(func(context.Context, *amqp.Channel, load) error { return nil })(ctx, load{})
 }
 
 // withChannel gives f a connection of its own, and the queue.
