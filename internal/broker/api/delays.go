@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/dedup"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/queue"
@@ -46,6 +47,7 @@ type delayTopic struct {
 	maxDelay       int64 // in milliseconds
 	targetMaxBytes int   // 0 means no limit
 	targetNeedsKey bool
+	lacksWindow    bool         // its target has a dedup.KeyWindow, and it has none
 	takesSchedules bool         // no node of 0.7 can run a scheduler
 	owner          string       // empty if none is on record
 	warned         *atomic.Bool // about the missing owner
@@ -116,14 +118,17 @@ func (d *DelayTopics) observeQueues(delta *metadata.Delta, image *metadata.Image
 }
 
 // checkJobs refuses the jobs of a queue that ask for a delay, because they would run at once, and those with a malformed time
-// to live, because they would never expire. d may be nil.
-func (d *DelayTopics) checkJobs(p *replica.Partition, produced *replica.Produced, c *rpc.Call) error {
+// to live, because they would never expire. It removes the headers that were copied from other jobs. d may be nil.
+func (d *DelayTopics) checkJobs(p *replica.Partition, produced *replica.Produced, c *rpc.Call, transactionalID string) error {
 	if d == nil || !(*d.queues.Load())[p.Topic()] {
 		return nil
 	}
 
 	now := c.Wall().UnixMilli()
-	return checkEach(p, produced, d.codecs, func(r *record.Record) error {
+	hasOwn := false
+	err := checkEach(p, produced, d.codecs, func(r *record.Record) error {
+		hasOwn = hasOwn || hasOwnHeader(r, p.Topic())
+
 		headers := r.Headers.Iter()
 		for h, ok := headers.Next(); ok; h, ok = headers.Next() {
 			if delay.AsksToWait(string(h.Key), h.Value, now) {
@@ -133,6 +138,11 @@ func (d *DelayTopics) checkJobs(p *replica.Partition, produced *replica.Produced
 		}
 		return checkTTL(r)
 	})
+	if err != nil || !hasOwn || d.resends(p.Topic(), transactionalID, produced) {
+		return err
+	}
+
+	return d.dropCopiedHeaders(p, produced, p.Topic())
 }
 
 func checkTTL(job *record.Record) error {
@@ -181,6 +191,7 @@ func (d *DelayTopics) describe(image *metadata.Image, name string) (delayTopic, 
 		owner:    strings.TrimSpace(configs[delay.KeyOwner]),
 	}
 	t.FeedsQueue = queue.IsQueue(image.Config(metadata.TopicResource, target))
+	t.lacksWindow = dedup.Window(configs) == 0 && dedup.Window(image.Config(metadata.TopicResource, target)) > 0
 	t.takesSchedules = image.Feature(releases.Feature) >= releases.Level08
 	if limit, err := strconv.ParseInt(strings.TrimSpace(configs[delay.KeyMaxDelay]), 10, 64); err == nil {
 		t.maxDelay = limit
@@ -209,9 +220,19 @@ func (d *DelayTopics) find(name string) (t delayTopic, ok bool) {
 	return t, ok
 }
 
-// checkBatch notes the invalid records in produced.
-func (t delayTopic) checkBatch(p *replica.Partition, produced *replica.Produced, codecs *record.Codecs, now int64) error {
-	return checkEach(p, produced, codecs, func(r *record.Record) error { return t.checkRecord(p, r, now) })
+// checkDelayed notes the invalid records in what was produced to a delay topic. It removes the headers that were copied from other
+// jobs of the target.
+func (d *DelayTopics) checkDelayed(t delayTopic, p *replica.Partition, produced *replica.Produced, now int64) error {
+	hasOwn := false
+	err := checkEach(p, produced, d.codecs, func(r *record.Record) error {
+		hasOwn = hasOwn || t.FeedsQueue && hasOwnHeader(r, t.Target)
+		return t.checkRecord(p, r, now)
+	})
+	if err != nil || !hasOwn {
+		return err
+	}
+
+	return d.dropCopiedHeaders(p, produced, t.Target)
 }
 
 // checkEach notes the records that check refuses in produced.
@@ -242,6 +263,14 @@ func (t delayTopic) checkRecord(p *replica.Partition, r *record.Record, now int6
 	if limit := t.targetMaxBytes - copyOverhead - t.AddedBytes(); t.targetMaxBytes > 0 && size > limit {
 		return fmt.Errorf("it has %d bytes without compression, and at most %d fit into topic %s; raise max.message.bytes there",
 			size, limit, t.Target)
+	}
+
+	// The target does not check what the scheduler delivers.
+	if t.lacksWindow {
+		if id, _ := dedup.ID(r.Headers, queue.OriginHeader(t.Name)); id != nil {
+			return fmt.Errorf("it has an id, and topic %s accepts each only once, but %s would take it twice; set %s there too",
+				t.Target, t.Name, dedup.KeyWindow)
+		}
 	}
 
 	if t.FeedsQueue {

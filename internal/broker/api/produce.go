@@ -192,13 +192,13 @@ func (api *produceAPI) checkRecords(ctx context.Context, c *rpc.Call, l *slot, t
 			return nil
 		}
 
-		if err := t.checkBatch(l.partition, &l.produced, api.delays.codecs, c.Wall().UnixMilli()); err != nil {
+		if err := api.delays.checkDelayed(t, l.partition, &l.produced, c.Wall().UnixMilli()); err != nil {
 			return err
 		}
 		validations = slices.Concat(validations, api.schemas.Validations(t.Target))
 	}
 
-	if err := api.delays.checkJobs(l.partition, &l.produced, c); err != nil {
+	if err := api.delays.checkJobs(l.partition, &l.produced, c, transactionalID); err != nil {
 		return err
 	}
 

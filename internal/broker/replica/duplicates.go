@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"fmt"
 
 	"github.com/klamm/klamm/internal/broker/replica/idset"
@@ -147,7 +148,7 @@ func (d *duplicates) parseBatch(e *Produced, b record.Batch, index int32) error 
 	var r record.Record
 	for ; records.Next(&r) && len(e.RecordErrors) < maxRefusedIDs; index++ {
 		id, err := dedup.ID(r.Headers, d.window.exempt)
-		if id != nil && r.Key == nil {
+		if id != nil && (r.Key == nil || bytes.Equal(r.Key, id)) {
 			err = d.checkPartition(id)
 		}
 
@@ -167,7 +168,8 @@ func (d *duplicates) parseBatch(e *Produced, b record.Batch, index int32) error 
 	return records.Err()
 }
 
-// checkPartition refuses the id of a record without a key that belongs in another partition, where its duplicates would go.
+// checkPartition refuses a record that is placed by its id, if its duplicates would go to another partition. That is also the
+// case if the id is its key, because clients have different partitioners.
 func (d *duplicates) checkPartition(id []byte) error {
 	p := d.window.partition
 	if d.partitions == 0 {
@@ -181,8 +183,8 @@ func (d *duplicates) checkPartition(id []byte) error {
 		return nil
 	}
 	if home := dedup.Partition(id, d.partitions); home != int(p.index) {
-		return fmt.Errorf("it has no key, and its %s %.40q belongs in partition %d, where its duplicates meet; "+
-			"use the id as the key too, or send the record to that partition", queue.HeaderID, id, home)
+		return fmt.Errorf("its %s %.40q belongs in partition %d, where its duplicates meet; use the id as the key, with the "+
+			"partitioner of Java's client (in librdkafka, partitioner=murmur2_random)", queue.HeaderID, id, home)
 	}
 	return nil
 }

@@ -76,12 +76,12 @@ func DurationFlag(c *cobra.Command, name string, def time.Duration, usage string
 	return (*time.Duration)(&d)
 }
 
-// durationOrZeroFlag is a durationFlag that also accepts 0, with or without a unit.
+// durationOrZeroFlag is a durationFlag that also accepts 0, with or without a unit, and off.
 type durationOrZeroFlag struct{ *durationFlag }
 
 // Set implements pflag.Value.
 func (d durationOrZeroFlag) Set(s string) error {
-	if v, err := humanize.ParseDuration(s); s == "0" || err == nil && v == 0 {
+	if v, err := humanize.ParseDuration(s); s == "0" || s == "off" || err == nil && v == 0 {
 		*d.durationFlag = 0
 		return nil
 	}

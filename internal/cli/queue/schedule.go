@@ -169,7 +169,11 @@ func removeSchedule(a *app.App) *cobra.Command {
 			return err
 		}
 
-		a.Say("%s schedule %s from queue %s", app.Verb(*dry, "removed", "would remove"), name, queue)
+		condition := ""
+		if *ifExists {
+			condition = ", if it had one"
+		}
+		a.Say("%s schedule %s from queue %s%s", app.Verb(*dry, "removed", "would remove"), name, queue, condition)
 		return nil
 	})
 	return c

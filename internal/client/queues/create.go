@@ -383,6 +383,13 @@ func Alter(ctx context.Context, cl *client.Client, name string, spec Spec) error
 		return err
 	}
 
+	// Topics with a window get no partitions, so a window that is turned off goes first.
+	if window, ok := spec.Topic[dedup.KeyWindow]; ok && window == "0" && !spec.DryRun {
+		if err := (Spec{Topic: map[string]string{dedup.KeyWindow: window}}).setConfigs(ctx, cl, name); err != nil {
+			return err
+		}
+	}
+
 	if err := spec.grow(ctx, cl, name); err != nil || spec.DryRun {
 		return err
 	}

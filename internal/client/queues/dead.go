@@ -139,9 +139,6 @@ func (t letterTopic) isOwn(letter *kgo.Record) bool {
 	return shares.LetterHeader(letter, "group") == t.queue
 }
 
-// SettlerID returns the transactional id of Retry and Discard, and the group in which they note their progress.
-func SettlerID(name string) string { return name + ".klamm-dead-jobs" }
-
 // unsettled returns the spans that have the dead jobs. leftover says that an interrupted Retry or Discard has left
 // letters before them. A client that may not see its progress gets those too.
 func (t letterTopic) unsettled(ctx context.Context, cl *client.Client) (spans []records.Span, leftover bool, err error) {
@@ -150,7 +147,7 @@ func (t letterTopic) unsettled(ctx context.Context, cl *client.Client) (spans []
 		return spans, false, err
 	}
 
-	right := auth.Right{Operation: auth.Describe, Resource: auth.Group, Name: SettlerID(t.queue)}
+	right := auth.Right{Operation: auth.Describe, Resource: auth.Group, Name: queue.SettlerID(t.queue)}
 	if lacks, err := acls.Lacks(ctx, cl, right); lacks || err != nil {
 		return spans, false, err
 	}
@@ -159,9 +156,9 @@ func (t letterTopic) unsettled(ctx context.Context, cl *client.Client) (spans []
 	if err != nil {
 		return nil, false, err
 	}
-	committed, err := cl.Admin.FetchOffsets(ctx, SettlerID(t.queue))
+	committed, err := cl.Admin.FetchOffsets(ctx, queue.SettlerID(t.queue))
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return nil, false, failure.Wrap(err, "could not read the progress of group %s", SettlerID(t.queue))
+		return nil, false, failure.Wrap(err, "could not read the progress of group %s", queue.SettlerID(t.queue))
 	}
 
 	for i := range spans {

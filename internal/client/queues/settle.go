@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/shares"
+	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/security/auth"
 )
 
@@ -55,7 +56,7 @@ func Retry(ctx context.Context, cl *client.Client, name string, o SettleOptions)
 	// Retrying all jobs has never needed transactions, or the rights for them.
 	retriesAll := len(o.IDs) == 0 && !o.DryRun
 	if retriesAll && s.lacksTransactions(ctx) {
-		return s.redrive(ctx, "without rights on the group and the transactional id "+SettlerID(name))
+		return s.redrive(ctx, "without rights on the group and the transactional id "+queue.SettlerID(name))
 	}
 
 	err = s.run(ctx)
@@ -124,7 +125,7 @@ func newSettlement(ctx context.Context, cl *client.Client, name string, o Settle
 }
 
 func (s *settlement) lacksTransactions(ctx context.Context) bool {
-	id := SettlerID(s.letters.queue)
+	id := queue.SettlerID(s.letters.queue)
 	lacks, _ := acls.Lacks(ctx, s.cl, // the requests report a missing right too
 		auth.Right{Operation: auth.Write, Resource: auth.TransactionalID, Name: id},
 		auth.Right{Operation: auth.Read, Resource: auth.Group, Name: id})

@@ -23,6 +23,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/internal/kafka/produce"
+	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
 // transactionTimeout is how long a settler that was killed can hold up its queue.
@@ -73,7 +74,7 @@ func openSettler(ctx context.Context, cl *client.Client, letters letterTopic,
 	connect := func(more ...kgo.Opt) (*kgo.Client, error) {
 		return kgo.NewClient(slices.Concat(cl.Opts(), opts, more)...)
 	}
-	id := SettlerID(letters.queue)
+	id := queue.SettlerID(letters.queue)
 	o := produce.Options{Connect: connect, TransactionalID: id, Timeout: transactionTimeout, SurvivesRefusals: true}
 	writer, err := produce.Open(ctx, o)
 	if err != nil {
@@ -208,7 +209,7 @@ func (s *settler) commitNotes(ctx context.Context, notes map[int32]string) error
 	}
 
 	offsets := produce.Offsets{
-		Group:      SettlerID(s.letters.queue),
+		Group:      queue.SettlerID(s.letters.queue),
 		Generation: -1,
 		Topics:     []kmsg.TxnOffsetCommitRequestTopic{topic},
 	}

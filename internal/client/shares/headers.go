@@ -60,9 +60,13 @@ func asNewJob(headers []kgo.RecordHeader, name string) []kgo.RecordHeader {
 
 // withOrigin adds the origin of a letter's record to the headers for a topic, unless they have one.
 func withOrigin(headers []kgo.RecordHeader, topic string, letter *kgo.Record) []kgo.RecordHeader {
-	if slices.ContainsFunc(headers, func(h kgo.RecordHeader) bool { return queue.IsOriginHeader(h.Key, topic) }) {
+	if hasOrigin(headers, topic) {
 		return headers
 	}
 
 	return append(headers, kgo.RecordHeader{Key: queue.OriginHeader(topic), Value: []byte(JobOf(letter).Origin.String())})
+}
+
+func hasOrigin(headers []kgo.RecordHeader, topic string) bool {
+	return slices.ContainsFunc(headers, func(h kgo.RecordHeader) bool { return queue.IsOriginHeader(h.Key, topic) })
 }

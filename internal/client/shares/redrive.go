@@ -283,6 +283,9 @@ func (d *redrive) headers(l *letter, topic string) []kgo.RecordHeader {
 	if d.o.Remove || hasID {
 		headers = withOrigin(headers, topic, l.source)
 	}
+	if topic == d.group && hasOrigin(headers, topic) {
+		headers = append(headers, kgo.RecordHeader{Key: queue.HeaderResent})
+	}
 	return headers
 }
 

@@ -8,3 +8,7 @@ const (
 	// same offset later, in a new topic of that name or after a failover.
 	HeaderTimestamp = "__dlq.errors.klamm.timestamp"
 )
+
+// SettlerID returns the transactional id with which a queue's dead jobs are retried or discarded. The group of that name has
+// the progress.
+func SettlerID(name string) string { return name + ".klamm-dead-jobs" }

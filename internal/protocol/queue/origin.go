@@ -9,6 +9,10 @@ import (
 // HeaderID has the id that a sender has given to a record.
 const HeaderID = "x-message-id"
 
+// HeaderResent asks a queue to keep the OriginHeader of a record. It removes that from other producers' records, and this
+// header from all.
+const HeaderResent = "klamm-resent"
+
 // The names of the headers that Klamm adds when it sends a job again end with the name of the queue. So they mean nothing
 // if a worker copies them to a job for another queue.
 const (

@@ -162,7 +162,7 @@ func onTopics(join func(...condition) condition, holds condition) condition {
 
 // maySettle is about the transaction that takes dead jobs off a queue.
 func maySettle(q *request, t target) (bool, error) {
-	return on(queues.SettlerID(t.name), allOf(has(auth.Write, auth.TransactionalID), has(auth.Read, auth.Group)))(q, t)
+	return on(queue.SettlerID(t.name), allOf(has(auth.Write, auth.TransactionalID), has(auth.Read, auth.Group)))(q, t)
 }
 
 // maySchedule is about the topic that has a queue's schedules.

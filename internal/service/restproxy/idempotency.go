@@ -98,7 +98,8 @@ func (s *session) requireWindow(ctx context.Context, topic string) error {
 		return within(configs.Err, "could not read the configuration of topic %s", topic)
 	case window == "" || window == "0":
 		return invalid("topic %s has no window, so it would store a retry with this %s twice; leave the header out, "+
-			"or try: klamm topic alter %[1]s --set %[3]s=3600000", topic, headerIdempotencyKey, dedup.KeyWindow)
+			"or try: klamm topic alter %[1]s --set %[3]s=3600000; for a queue: klamm queue alter %[1]s --dedup 1h",
+			topic, headerIdempotencyKey, dedup.KeyWindow)
 	}
 
 	s.windows.Store(strings.Clone(topic), time.Now())
