@@ -127,16 +127,20 @@ func (d *DelayTopics) checkJobs(p *replica.Partition, produced *replica.Produced
 	now := c.Wall().UnixMilli()
 	hasOwn := false
 	err := checkEach(p, produced, d.codecs, func(r *record.Record) error {
-		hasOwn = hasOwn || hasOwnHeader(r, p.Topic())
-
+		var ttl queue.TTL
 		headers := r.Headers.Iter()
 		for h, ok := headers.Next(); ok; h, ok = headers.Next() {
+			hasOwn = hasOwn || isOwnHeader(h.Key, p.Topic())
+
+			if err := ttl.Add(string(h.Key), h.Value); err != nil {
+				return err
+			}
 			if delay.AsksToWait(string(h.Key), h.Value, now) {
 				return fmt.Errorf("it has the header %s, but the queue's own topic delivers at once; send it to %s.later",
 					h.Key, p.Topic())
 			}
 		}
-		return checkTTL(r)
+		return nil
 	})
 	if err != nil || !hasOwn || d.resends(p.Topic(), transactionalID, produced) {
 		return err
