@@ -224,8 +224,8 @@ func (d *DelayTopics) find(name string) (t delayTopic, ok bool) {
 	return t, ok
 }
 
-// checkDelayed notes the invalid records in what was produced to a delay topic. It removes the headers that were copied from other
-// jobs of the target.
+// checkDelayed notes the invalid records in what was produced to a delay topic. It removes the headers that were copied from
+// other jobs of the target.
 func (d *DelayTopics) checkDelayed(t delayTopic, p *replica.Partition, produced *replica.Produced, now int64) error {
 	hasOwn := false
 	err := checkEach(p, produced, d.codecs, func(r *record.Record) error {

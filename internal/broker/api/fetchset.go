@@ -459,7 +459,9 @@ func (f *fetch) read(slot int32, p *fetchPart) {
 	}
 	r := f.api.newResult()
 	q := &f.query
-	q.Offset, q.MaxBytes, q.MinOne = p.offset, min(int(p.maxBytes), f.maxBytes-f.total), f.total == f.useless && (f.version >= oldestBatchFetch || f.room >= leastRoom)
+	q.Offset = p.offset
+	q.MaxBytes = min(int(p.maxBytes), f.maxBytes-f.total)
+	q.MinOne = f.total == f.useless && (f.version >= oldestBatchFetch || f.room >= leastRoom)
 	q.LeaderEpoch, q.FetchedEpoch, q.FollowerStart = p.leaderEpoch, p.fetchedEpoch, p.start
 	if p.throttled = f.follower && f.api.replicas.Throttled(p.partition, q.FollowerID); p.throttled {
 		q.MaxBytes, q.MinOne = 0, false

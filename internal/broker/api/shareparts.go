@@ -11,7 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
-// Some changes wake nobody, such as those of permissions. So each fetch also looks at some idle partitions: at leastSwept, and
+// Some changes wake nobody, such as new permissions. So each fetch also looks at some idle partitions: at leastSwept, and
 // at enough to reach all in sweepPeriod.
 const (
 	leastSwept  = 64
@@ -24,7 +24,7 @@ type shareParts struct {
 	waiter  *replica.Waiter // lists the slots of the parts to which something has happened
 	unknown *atomic.Int64   // see shareSessions
 
-	parkedMu sync.Mutex // guards parked; taken after all other locks, except those of the wakers
+	parkedMu sync.Mutex // guards parked; taken after all other locks, except the wakers'
 	parked   []replica.Waker
 
 	// mu guards the rest. It is held while records are read, which only delays other requests of the same member.

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// concurrentBatches is how many requests of one kind and group are under way to a broker. It has as many connections for them.
+	// concurrentBatches is how many requests of one kind and group are under way to a broker.
+	// It has as many connections for them.
 	concurrentBatches = 4
 	// batchPartitions limits a batch, so that it fits into a frame even if each partition has the largest state.
 	batchPartitions = 64

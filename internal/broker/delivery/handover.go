@@ -77,7 +77,8 @@ func (s *Set) Drain(abort <-chan struct{}) {
 	}
 
 	if jobs > 0 {
-		s.log.Info("waiting for running jobs before the node stops", "event", "queue_stop_waiting", "jobs", jobs, "timeout", timeout)
+		s.log.Info("waiting for running jobs before the node stops", "event", "queue_stop_waiting",
+			"jobs", jobs, "timeout", timeout)
 		if awaitsBusyLeaders(s.latest()) {
 			s.cfg.Replicas.Leave()
 		}

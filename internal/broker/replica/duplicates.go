@@ -42,7 +42,7 @@ type duplicates struct {
 type checkedEntry struct {
 	from, to int   // its part of duplicates.ids
 	records  int32 // with and without ids
-	// original is the offset of the first of the log's records that it repeats in their order, if it has no others. Else it is -1.
+	// original is -1 unless the entry only repeats consecutive records of the log. Then it is the offset of the first.
 	original int64
 }
 
@@ -271,7 +271,7 @@ func (d *duplicates) remove(e *Produced, checked *checkedEntry) {
 	e.Entry.Records = out
 }
 
-// appendFiltered appends a batch to out, with those of its records for which isKept returns true.
+// appendFiltered appends a batch to out, with the records for which isKept returns true.
 func (d *duplicates) appendFiltered(out []byte, b record.Batch, isKept func() bool) ([]byte, error) {
 	codecs := d.window.partition.validator.codecs
 	records := b.Iter(codecs, record.OutputLimit(d.opts.MaxMessageBytes))
@@ -291,7 +291,7 @@ func (d *duplicates) appendFiltered(out []byte, b record.Batch, isKept func() bo
 	return append(out, rebuilt...), err
 }
 
-// remember adds the new ids of the entries that the log has got, and completes their results. err is that of the write.
+// remember adds the new ids of the entries that the log has got, and completes their results. err is the write's.
 // The window's mu is held.
 func (d *duplicates) remember(entries []*Produced, from, to int, err error) {
 	for i := from; i < to; i++ {

@@ -144,7 +144,7 @@ type AppendOptions struct {
 // for v2 batches that need no change.
 //
 //	code.NotLeaderOrFollower, code.FencedLeaderEpoch  another broker leads or is about to, or this one is cut off from all others
-//	code.NotEnoughReplicas                            acks=all, and the ISR is smaller than min.insync.replicas; or the window is loading
+//	code.NotEnoughReplicas                            acks=all, and the ISR is below min.insync.replicas; or ids are loading
 //	code.KafkaStorageError                            the log directory has failed or is full
 func (p *Partition) Append(entries []*Produced, o AppendOptions) error {
 	if !p.leads() || p.CutOff(time.Now()) { // write checks again under the lock; this saves checking batches in vain
@@ -360,7 +360,7 @@ func (p *Partition) Followed(q *ReadQuery, now time.Time) error {
 // changes nothing. Until AwaitStart returns, the records can come back with another leader.
 //
 // Records whose ids are within klamm.dedup.window.ms stay, because the next leader has to find them. DeleteRecords then deletes
-// those before them, and fails. So whoever removes finished records regularly makes progress in a topic that is never idle.
+// those before them, and fails. So regular calls make progress in a topic that is never idle.
 //
 //	code.NotLeaderOrFollower  another broker leads, or the window is loading
 //	code.PolicyViolation      cleanup.policy is compact without delete, offset is beyond the floor of a standby, or ids are kept
@@ -393,8 +393,9 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (start int6
 		return -1, err
 	}
 	if deletable < offset && p.Start() < offset {
-		return -1, code.Errorf(code.PolicyViolation, "cannot delete the records of %s-%d from offset %d on, because their ids are "+
-			"within %s; try again after the window, or set it to 0", p.topic, p.index, deletable, dedup.KeyWindow)
+		return -1, code.Errorf(code.PolicyViolation,
+			"cannot delete the records of %s-%d from offset %d on, because their ids are "+
+				"within %s; try again after the window, or set it to 0", p.topic, p.index, deletable, dedup.KeyWindow)
 	}
 	return p.Start(), nil
 }

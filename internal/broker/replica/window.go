@@ -134,8 +134,8 @@ func (w *window) limit(opts *commitlog.Options) {
 	p.stats.EarlyEvictions.Add(int64(early))
 	if !w.warned {
 		w.warned = true
-		w.all.log.Warn("a partition forgets ids within its window, and can accept their duplicates", "event", "dedup_evicted_early",
-			"topic", p.topic, "partition", p.index, "ids", w.ids.Len(), "max_ids", opts.DedupMaxIDs,
+		w.all.log.Warn("a partition forgets ids within its window, and can accept their duplicates",
+			"event", "dedup_evicted_early", "topic", p.topic, "partition", p.index, "ids", w.ids.Len(), "max_ids", opts.DedupMaxIDs,
 			"node_max_ids", w.all.capacity)
 	}
 }

@@ -122,7 +122,11 @@ func listSchedules(a *app.App) *cobra.Command {
 			}
 		}
 
-		return app.PrintFound(a, form, scheduleList(all), fails, "no schedules; klamm queue schedule add adds one")
+		none := "no schedules; klamm queue schedule add adds one"
+		if isAll {
+			none = "no schedules in the queues whose settings you may read; klamm queue schedule list QUEUE looks in another"
+		}
+		return app.PrintFound(a, form, scheduleList(all), fails, none)
 	})
 	a.Watchable(c)
 	return c
@@ -156,8 +160,9 @@ func ttlText(s schedules.Schedule) string {
 func removeSchedule(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "remove QUEUE NAME", Short: "Remove a schedule from a queue", Args: app.Exactly("QUEUE", "NAME"),
-		Long:              "Remove a schedule, so that it sends no more jobs. Those that it has sent stay in the queue.",
-		Example:           "  klamm queue schedule remove reports nightly\n  klamm queue schedule remove reports nightly --dry-run",
+		Long: "Remove a schedule, so that it sends no more jobs. Those that it has sent stay in the queue.",
+		Example: "  klamm queue schedule remove reports nightly\n" +
+			"  klamm queue schedule remove reports nightly --dry-run",
 		ValidArgsFunction: app.CompleteOnce(completeQueues(a)),
 	}
 	ifExists := c.Flags().Bool("if-exists", false, "succeed if there is no such schedule")

@@ -72,7 +72,8 @@ func idIn(field []byte) string {
 }
 
 // writeOnly passes the only record that read finds to write. With more, it writes none: they would all have the same id.
-func writeOnly(ctx context.Context, read func(context.Context, func(*kgo.Record) error) error, write func(*kgo.Record) error) error {
+func writeOnly(ctx context.Context, read func(context.Context, func(*kgo.Record) error) error,
+	write func(*kgo.Record) error) error {
 	var only *kgo.Record
 	err := read(ctx, func(r *kgo.Record) error {
 		if only != nil {

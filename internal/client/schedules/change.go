@@ -88,10 +88,15 @@ func Add(ctx context.Context, cl *client.Client, queue, name string, d Definitio
 
 		old, exists := all[name]
 		if exists && !old.Equal(d) {
+			why := fmt.Sprintf("that one has the times %q in %s", old.Cron, old.Zone)
+			if old.Cron == recurring.Normalize(d.Cron) && old.Zone == cmp.Or(d.Zone, recurring.DefaultZone) {
+				why = "that one has the same times, and another job"
+			}
+
 			return Added{}, &failure.Error{
 				Code: failure.CodeExists,
 				What: fmt.Sprintf("queue %s has another schedule named %s", queue, name),
-				Why:  fmt.Sprintf("that one has the times %q in %s", old.Cron, old.Zone),
+				Why:  why,
 				Try:  "another name, or --replace",
 			}
 		}

@@ -27,7 +27,8 @@ type Definition struct {
 func (d Definition) SameJob(other Definition) bool {
 	same := func(a, b []byte) bool { return bytes.Equal(a, b) && (a == nil) == (b == nil) }
 	sorted := func(headers []kgo.RecordHeader) []kgo.RecordHeader {
-		return slices.SortedStableFunc(slices.Values(headers), func(a, b kgo.RecordHeader) int { return cmp.Compare(a.Key, b.Key) })
+		byName := func(a, b kgo.RecordHeader) int { return cmp.Compare(a.Key, b.Key) }
+		return slices.SortedStableFunc(slices.Values(headers), byName)
 	}
 	sameHeader := func(a, b kgo.RecordHeader) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) }
 

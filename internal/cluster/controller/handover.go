@@ -55,7 +55,8 @@ func (c *change) finishHandover() {
 	}
 }
 
-// awaitJobs gives a busy leader more time. If it declines, it stays, unless there is a reason beyond the preference to replace it.
+// awaitJobs gives a busy leader more time. If it declines, it stays, unless there is a reason beyond the preference
+// to replace it.
 func (c *change) awaitJobs(status wire.ReplicaStatus) {
 	sessions := c.env.Sessions
 	id := handoverID{partitionID{c.topic, c.partition}, c.old.LeaderEpoch}

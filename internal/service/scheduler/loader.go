@@ -111,7 +111,7 @@ func (l *loader) readSome(ctx context.Context, leader *kgo.Broker, partition int
 	return found, nil
 }
 
-// each passes the records from one offset to before another to visit, also those of open and aborted transactions. It tries once.
+// each passes the records between two offsets to visit, even from open and aborted transactions. It tries once.
 func (l *loader) each(ctx context.Context, partition int32, from, to int64, visit func(*kgo.Record)) error {
 	leader, err := l.leader(ctx, partition)
 	if err != nil {

@@ -21,8 +21,8 @@ const (
 // every entry: it is less than a window when the entry is added, the entries before it can keep it for another one, and
 // Expire notices a pause of a third.
 //
-// Entries are numbered, and the numbers wrap. A bucket has the number of its newest entry, and each entry that of the previous
-// one in its bucket. To forget an entry changes neither: a search ends at the first number that is not in use. Once the
+// Entries are numbered, and the numbers wrap. A bucket has the number of its newest entry, and each entry links to the previous
+// one in its bucket. Forgetting an entry changes neither: a search ends at the first number that is not in use. Once the
 // numbers have wrapped, a stale one can be in use again. That leads the search through another bucket's entries, which costs
 // time but finds nothing wrong, because whole hashes are compared.
 type Set struct {
