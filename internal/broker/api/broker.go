@@ -271,7 +271,7 @@ func await[T any, Q request[T]](f func(ctx context.Context, c *rpc.Call, q Q, r 
 // trusted, and returns nil.
 func decode[T any, Q request[T]](c *rpc.Call, r *rpc.Reply) Q {
 	q := Q(new(T))
-	d := wire.NewDecoder(c.Body)
+	d := wire.NewRequestDecoder(c.Body)
 	if q.Decode(&d, c.Header.Version); d.Err() != nil {
 		refuse(r, d.Err())
 		return nil

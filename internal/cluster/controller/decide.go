@@ -104,7 +104,7 @@ func clone(q wire.Message, version int16) (wire.Message, error) {
 		return nil, code.Errorf(code.UnsupportedVersion, "Version %d of request type %d is unknown; this node knows %d to %d.", version, q.Key(), lo, hi)
 	}
 	c := reflect.New(reflect.TypeOf(q).Elem()).Interface().(wire.Message)
-	d := wire.NewDecoder(q.Append(nil, version))
+	d := wire.NewRequestDecoder(q.Append(nil, version))
 	if c.Decode(&d, version); d.Done() != nil {
 		return nil, code.Errorf(code.InvalidRequest, "The request cannot be encoded: %v.", d.Done())
 	}

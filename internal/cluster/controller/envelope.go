@@ -41,7 +41,7 @@ func Unseal(cluster string, e *wire.EnvelopeRequest) (q wire.Message, by Asker, 
 		return nil, Asker{}, code.Errorf(code.UnsupportedVersion, "This node does not know version %d of the request in the envelope, of type %d. Update it.", h.Version, h.Key)
 	}
 	q = wire.NewRequest(h.Key)
-	d := wire.NewDecoder(body)
+	d := wire.NewRequestDecoder(body)
 	if q.Decode(&d, h.Version); d.Err() != nil {
 		return nil, Asker{}, code.Errorf(code.InvalidRequest, "The request in the envelope is not valid: %v.", d.Err())
 	}

@@ -20,11 +20,13 @@ const (
 	// MaxTagBytes is the maximum total size of the tagged fields in a message that neither the schema nor package tagged has.
 	MaxTagBytes = tagged.MaxPortableBytes
 
-	// Decoding allocates at most budgetFactor bytes for each byte of the body, plus budgetBase. With the
-	// allocator's overhead, a hostile frame costs at most 8 times its body plus 64 KiB. A lower factor would
-	// refuse clients: a partition in ShareFetch has 6 bytes in the frame, and 40 in memory.
-	budgetFactor = 7
-	budgetBase   = 48 << 10
+	// Decoding allocates at most budgetFactor bytes for each byte of the body, plus budgetBase. Writers of stored values go by
+	// this limit, so it must stay the same as in older releases.
+	budgetFactor = 6
+	// requestFactor is the factor for a client's request. A partition in ShareFetch has 6 bytes in the frame, and 40 in memory.
+	// With the allocator's overhead, a hostile frame costs at most 8 times its body plus 64 KiB.
+	requestFactor = 7
+	budgetBase    = 48 << 10
 )
 
 // DecodeError says which field of a message is invalid, and why.
@@ -57,6 +59,11 @@ type Decoder struct {
 // NewDecoder returns a Decoder that reads b.
 func NewDecoder(b []byte) Decoder {
 	return Decoder{b: b, budget: budgetFactor*len(b) + budgetBase}
+}
+
+// NewRequestDecoder is NewDecoder for a request, which may take a little more memory.
+func NewRequestDecoder(b []byte) Decoder {
+	return Decoder{b: b, budget: requestFactor*len(b) + budgetBase}
 }
 
 // NewStoredDecoder returns a Decoder for bytes that a node of this cluster has encoded and committed. Append has no
@@ -141,7 +148,7 @@ func (d *Decoder) short(n int) {
 // spend takes n bytes from the budget, and reports whether that was possible.
 func (d *Decoder) spend(n int) bool {
 	if d.budget -= n; d.budget < 0 {
-		d.fail("the message would take more than %d bytes of memory for %d bytes of frame", budgetFactor*len(d.b)+budgetBase, len(d.b))
+		d.fail("the message would take too many bytes of memory for %d bytes of frame", len(d.b))
 		return false
 	}
 	return d.err == nil

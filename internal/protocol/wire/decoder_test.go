@@ -228,7 +228,7 @@ func TestRequestsWithManyOfTheSmallestPartitionsFitTheBudget(t *testing.T) {
 		}},
 	} {
 		const version = 1
-		d := NewDecoder(q.Append(nil, version))
+		d := NewRequestDecoder(q.Append(nil, version))
 		NewRequest(q.Key()).Decode(&d, version)
 		if err := d.Done(); err != nil {
 			t.Error(err)
