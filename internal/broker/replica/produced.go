@@ -10,18 +10,18 @@ import (
 type Produced struct {
 	// Records are the bytes as they arrived, of any magic. Append writes offsets into them.
 	Records []byte
-	// Multi allows several batches, none at all, and magic 0 and 1. Produce before v3 does.
-	Multi bool
 	// Entry holds the results: offsets, append time and error. Its FromZero, Guard, Marker and NewEpoch are for the log, and stay.
 	Entry commitlog.Entry
 	// RecordErrors name the records at fault when Entry.Err is INVALID_RECORD or INVALID_TIMESTAMP (KIP-467).
 	RecordErrors []record.RecordError
 	// Truncations is what Partition.Truncations returned when the records were appended.
 	Truncations uint32
-	// Converted says that the log got a copy of the records, compressed again or in the current format.
-	Converted bool
 	// Dropped is how many of the records were left out, because the partition had their ids.
 	Dropped int32
+	// Converted says that the log got a copy of the records, compressed again or in the current format.
+	Converted bool
+	// Multi is set by the caller. It allows several batches, none at all, and magic 0 and 1. Produce before v3 does.
+	Multi bool
 }
 
 // Transactional reports whether any of the records belong to a transaction.
