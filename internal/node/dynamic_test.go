@@ -96,6 +96,7 @@ func TestEveryKeyThatMayChangeWhileANodeRunsIsObeyed(t *testing.T) {
 	for _, k := range keys.Keys(config.Topic) {
 		if k.NoEffect == "" && !isTierKey(k.Name) &&
 			!strings.HasPrefix(k.Name, "klamm.queue.") && // these need a queue, as in the tests of client/queues
+			!strings.HasPrefix(k.Name, "klamm.dedup.") && // these need each other, as in the tests of replica and delivery
 			!strings.HasPrefix(k.Name, "klamm.delay.") { // these need a delay topic, as in the scheduler's tests
 			tried++
 			part, isStrategy := strings.CutSuffix(k.Name, ".subject.name.strategy")

@@ -18,6 +18,7 @@ func InForce(running Node) string {
 	fmt.Fprintf(&s, "%+v\n%+v\n%v\n%+v\n", n.network.server.Limits(), n.data.replicas.Limits(), n.broker.CordonedPaths(), n.data.delivery.LetterRules("t"))
 	fmt.Fprintf(&s, "%+v\n%+v\n", n.data.cleaner.Options(), n.data.schemas.Validations("t"))
 	fmt.Fprintf(&s, "%+v\n", n.balancerInForce())
+	fmt.Fprintln(&s, n.data.delivery.HandoverTimeout())
 	fmt.Fprintln(&s, controller.WhyDisksStay(n.cluster.Image(), n.cfg.Keys, n.cfg.Static))
 	for _, p := range n.data.replicas.All() {
 		fmt.Fprintf(&s, "%+v\n", p.Options())

@@ -63,7 +63,7 @@ const (
 func (s *Set) Drain(abort <-chan struct{}) {
 	s.draining.Store(true)
 
-	timeout := s.handoverTimeout()
+	timeout := s.HandoverTimeout()
 	var handovers []*handover
 	jobs := 0
 	for _, p := range s.matching(func(*Partition) bool { return true }) {
@@ -92,7 +92,8 @@ func (s *Set) Drain(abort <-chan struct{}) {
 	}
 }
 
-func (s *Set) handoverTimeout() time.Duration {
+// HandoverTimeout returns the value of KeyHandoverTimeout.
+func (s *Set) HandoverTimeout() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -116,9 +117,9 @@ func (p *Partition) observeHandover(image *metadata.Image) {
 				p.wake(OnRecords)
 			}
 		case awaitsBusyLeaders(image):
-			p.handOver(p.set.handoverTimeout())
+			p.handOver(p.set.HandoverTimeout())
 		default:
-			p.handOver(min(p.set.handoverTimeout(), timeout07))
+			p.handOver(min(p.set.HandoverTimeout(), timeout07))
 		}
 	})
 }
@@ -154,7 +155,7 @@ func (p *Partition) handOver(timeout time.Duration) {
 	case h == nil:
 		p.handover = &handover{
 			deadline: deadline,
-			longJob:  p.set.handoverTimeout() * 3 / 4,
+			longJob:  p.set.HandoverTimeout() * 3 / 4,
 			timer:    time.AfterFunc(timeout, p.expire),
 			done:     make(chan struct{}),
 		}

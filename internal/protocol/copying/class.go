@@ -99,6 +99,7 @@ var classes = map[string]Class{
 	"klamm.key.payload.validation":          Plain,
 	"klamm.queue.enable":                    Plain,
 	"klamm.queue.finished.retention.ms":     Plain,
+	"klamm.queue.ttl.ms":                    Plain,
 	"klamm.value.payload.validation":        Plain,
 	"min.cleanable.dirty.ratio":             Plain,
 	"segment.bytes":                         Plain,
