@@ -28,7 +28,7 @@ func TestKeysMakeASetAndTheirDefaultsDefaultOptions(t *testing.T) {
 			}
 		}
 	}
-	if n := len(s.Keys(config.Topic)); n != 41 {
+	if n := len(s.Keys(config.Topic)); n != 43 {
 		t.Errorf("%d topic keys", n)
 	}
 	o, err := OptionsFrom(func(name string) string {
