@@ -53,6 +53,11 @@ func (s *Set) Settings(group string) Settings {
 	if o, ok := s.settings[group]; ok {
 		return o
 	}
+
+	// The name may be part of a request's buffer. The next request would change the key in the map, and so give another group
+	// these settings.
+	group = strings.Clone(group)
+
 	l := s.layers()
 	l.Resource = s.image.Config(metadata.GroupResource, group)
 	isQueue := s.queues[group]

@@ -3,6 +3,7 @@ package delivery
 import (
 	"testing"
 	"time"
+	"unsafe"
 
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
@@ -38,6 +39,26 @@ func TestAGroupObeysLimitsThatCameAfterItsValues(t *testing.T) {
 	s := &Set{cfg: Config{Keys: keys, Static: map[string]string{"group.share.max.delivery.count.limit": "6", "group.share.min.record.lock.duration.ms": "20000"}}, image: image, settings: map[string]Settings{}}
 	if o := s.Settings("g"); o.MaxDeliveries != 6 || o.Lock != 20*time.Second || o.MaxLocks != 300 {
 		t.Errorf("%+v", o)
+	}
+}
+
+func TestAGroupDoesNotGetTheSettingsOfAnEarlierRequestInTheSameBuffer(t *testing.T) {
+	keys, err := config.NewSet(ConfigKeys())
+	if err != nil {
+		t.Fatal(err)
+	}
+	image, _, err := metadata.New("c").Apply([]metadata.Record{setting("errors.deadletterqueue.topic.name", "dlq.g")}, 0, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &Set{cfg: Config{Keys: keys}, image: image, settings: map[string]Settings{}, queues: map[string]bool{"g": true}}
+
+	buffer := []byte("g")
+	s.Settings(unsafe.String(&buffer[0], len(buffer)))
+	copy(buffer, "h")
+
+	if g, h := s.Settings("g"), s.Settings("h"); g.QueueTopic != "g" || h.LetterTopic != "" {
+		t.Errorf("g has %+v, and h has %+v", g, h)
 	}
 }
 
