@@ -255,7 +255,10 @@ func TestADuplicateWaitsForItsOriginalAndALostOneLeavesNoID(t *testing.T) {
 			t.Fatal("a duplicate is acknowledged although no follower has its original")
 		}
 
-		c.moveTo(2)
+		// The election comes before the leader gives up on its followers, and commits the record alone.
+		c.elect(1, 2, 1, 2, 3)
+		synctest.Wait()
+
 		c.mu.Lock()
 		clear(c.cut)
 		c.mu.Unlock()
