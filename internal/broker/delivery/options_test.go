@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"strconv"
 	"testing"
 	"time"
 	"unsafe"
@@ -56,6 +57,10 @@ func TestAGroupDoesNotGetTheSettingsOfAnEarlierRequestInTheSameBuffer(t *testing
 	buffer := []byte("g")
 	s.Settings(unsafe.String(&buffer[0], len(buffer)))
 	copy(buffer, "h")
+
+	for i := range 100 { // the map grows, and hashes its keys again
+		s.Settings(strconv.Itoa(i))
+	}
 
 	if g, h := s.Settings("g"), s.Settings("h"); g.QueueTopic != "g" || h.LetterTopic != "" {
 		t.Errorf("g has %+v, and h has %+v", g, h)
