@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	expiringQueue   = "expiring"
-	expiringLetters = "dlq.expiring"
+	expiringQueue   = "perishable"
+	expiringLetters = "dlq.perishable"
 	// queueTTL is the time to live of the jobs that have none of their own.
 	queueTTL = 4 * time.Second
 )
