@@ -46,6 +46,22 @@ func (c *windowed) set(key, value string) {
 	synctest.Wait()
 }
 
+// cutFollowers keeps the other brokers from reaching broker 1.
+func (c *windowed) cutFollowers() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.cut[[2]int32{2, 1}] = true
+	c.cut[[2]int32{3, 1}] = true
+}
+
+func (c *windowed) reconnect() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	clear(c.cut)
+}
+
 // moveTo elects a leader once all replicas have everything, and waits until it has read its window.
 func (c *windowed) moveTo(leader int32) {
 	time.Sleep(2 * time.Second)
@@ -243,11 +259,7 @@ func TestADuplicateWaitsForItsOriginalAndALostOneLeavesNoID(t *testing.T) {
 		c.add("a")
 		time.Sleep(time.Second)
 
-		c.mu.Lock()
-		c.cut[[2]int32{2, 1}] = true
-		c.cut[[2]int32{3, 1}] = true
-		c.mu.Unlock()
-
+		c.cutFollowers()
 		c.add("b")
 		duplicate := c.add("b")
 		time.Sleep(time.Second)
@@ -259,9 +271,7 @@ func TestADuplicateWaitsForItsOriginalAndALostOneLeavesNoID(t *testing.T) {
 		c.elect(1, 2, 1, 2, 3)
 		synctest.Wait()
 
-		c.mu.Lock()
-		clear(c.cut)
-		c.mu.Unlock()
+		c.reconnect()
 		c.add("c")
 
 		c.moveTo(1)
@@ -273,11 +283,16 @@ func TestADuplicateWaitsForItsOriginalAndALostOneLeavesNoID(t *testing.T) {
 func TestAFailedAppendLeavesNoID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newWindowed(t, 1, "min.insync.replicas=2")
+
+		// Followers that can fetch would join the in-sync replicas again at once.
+		c.cutFollowers()
+		time.Sleep(time.Second)
 		c.shrink(1, 1)
 		if err := c.try(c.entry(record.BuilderOptions{}, "a")); !errors.Is(err, code.NotEnoughReplicas) {
 			t.Fatalf("got %v", err)
 		}
 
+		c.reconnect()
 		c.shrink(1, 1, 2, 3)
 		c.add("a")
 		c.expect("a")
