@@ -40,6 +40,11 @@ export class ApiError extends Error {
   }
 }
 
+/** Reports whether an error is an outage. */
+export function isOutage(error: unknown): boolean {
+  return error instanceof ApiError && error.outage;
+}
+
 /** Returns the error for a server that does not answer. */
 export function lostConnection(): ApiError {
   return new ApiError(0, { code: 'K1002', what: "the console's server does not answer", why: '', try: '' });
@@ -111,15 +116,19 @@ export interface GetOptions {
 
 const outageRetryMs = 2000;
 
-/** Keeps the answer to a GET current. After an outage, it asks until it gets one. */
+/**
+ * Keeps the answer to a GET current. During an outage, the last answer stays, and it asks until it gets a new one. Any other
+ * failure drops the last answer, which would describe something that is gone or forbidden.
+ */
 export function useGet<T>(path: string, params?: Params, options: GetOptions = {}): Query<T> {
-  return useQuery({
+  const query = useQuery({
     queryKey: [path, queryString(params)],
     queryFn: ({ signal }) => get<T>(path, params, signal),
     enabled: options.enabled ?? true,
     placeholderData: options.keep ? keepPreviousData : undefined,
-    refetchInterval: ({ state }) => (state.error instanceof ApiError && state.error.outage ? outageRetryMs : (options.every ?? false)),
+    refetchInterval: ({ state }) => (isOutage(state.error) ? outageRetryMs : (options.every ?? false)),
   });
+  return query.error && !isOutage(query.error) ? ({ ...query, data: undefined } as Query<T>) : query;
 }
 
 /** Loads everything on the screen again. */

@@ -1,29 +1,31 @@
 import { useSyncExternalStore, type ReactNode } from 'react';
-import { ApiError, queries } from '../lib/api';
+import { isOutage, problemOf } from '../lib/api';
+import { failedQueries, watchFailures } from '../lib/failures';
 import { time } from '../lib/format';
 import { sentence } from '../lib/text';
 import { Status } from '../ui/Text';
 
-function subscribe(listener: () => void): () => void {
-  // The cache also changes while other components render.
-  return queries.getQueryCache().subscribe(() => queueMicrotask(listener));
-}
+/** These errors are answers: there is no such thing, the feature is off, or the user may not see it. */
+const answers = ['K1003', 'K1013', 'K1015'];
 
 /** Describes the outage that keeps data on the screen from being current, or returns ''. */
 function describeOutage(): string {
-  const failed = queries
-    .getQueryCache()
-    .getAll()
-    .filter((query) => query.getObserversCount() > 0 && query.state.error instanceof ApiError && query.state.error.outage);
-  const error = failed[0]?.state.error;
-  if (!error) return '';
-  const loaded = failed.map((query) => query.state.dataUpdatedAt).filter((at) => at > 0);
+  const failed = failedQueries().filter(({ error }) => isOutage(error));
+  if (!failed[0]) return '';
+
+  const loaded = failed.map(({ loadedAt }) => loadedAt).filter((at) => at > 0);
   const dated = loaded.length > 0 ? ` What you see is from ${time(Math.min(...loaded)).slice(11, 19)}.` : '';
-  return `Connection lost. ${sentence(error.message)}${dated} Trying again…`;
+  return `Connection lost. ${sentence(failed[0].error.message)}${dated} Trying again…`;
 }
 
-/** A banner while the server or the cluster does not answer. */
+/** Describes a failure that no part of the page shows, or returns ''. Without this, its data would look like nothing. */
+function describeUnshown(): string {
+  const failed = failedQueries().find(({ error, isShown }) => !isShown && !answers.includes(problemOf(error).code));
+  return failed ? `This page is incomplete. ${sentence(failed.error.message)}` : '';
+}
+
+/** A banner while the server or the cluster does not answer, or a part of the page could not be loaded. */
 export function Outage(): ReactNode {
-  const outage = useSyncExternalStore(subscribe, describeOutage);
-  return outage && <div className="outage" role="alert"><Status tone="warning">{outage}</Status></div>;
+  const text = useSyncExternalStore(watchFailures, () => describeOutage() || describeUnshown());
+  return text && <div className="outage" role="alert"><Status tone="warning">{text}</Status></div>;
 }

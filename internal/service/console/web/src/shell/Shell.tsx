@@ -1,13 +1,13 @@
 import { LogOut, Menu, Search, SunMoon } from 'lucide-react';
 import { Fragment, Suspense, useEffect, useState, type MouseEvent, type ReactNode } from 'react';
-import { post, queries } from '../lib/api';
+import { post, problemOf, queries } from '../lib/api';
 import { Link, href, useSegments } from '../lib/router';
 import { useSession } from '../lib/session';
 import { oneLine } from '../lib/text';
 import { TitleContext } from '../ui/Page';
 import { Empty, Skeleton } from '../ui/States';
 import { Text } from '../ui/Text';
-import { Toast } from '../ui/Toast';
+import { Toast, announceFailure } from '../ui/Toast';
 import { Boundary } from './Boundary';
 import { Clusters } from './Clusters';
 import { Outage } from './Outage';
@@ -32,9 +32,18 @@ function Sidebar({ current, open, onLeave }: { current?: Section; open: boolean;
   );
 }
 
+function logOut(): void {
+  const leave = (): Promise<void> => {
+    sessionStorage.clear(); // drafts must not wait for the next user of this browser
+    return queries.resetQueries();
+  };
+  const stay = (error: unknown): void => announceFailure(new Error(`you are still logged in: ${problemOf(error).what}`));
+
+  void post('/logout', {}).then(leave, stay);
+}
+
 function Bar(props: { current?: Section; name?: string; menuOpen: boolean; onMenu: () => void; onFind: () => void }): ReactNode {
   const session = useSession();
-  const logOut = (): void => void post('/logout', {}).finally(() => queries.resetQueries());
   return (
     <header className="bar">
       <button type="button" className="icon menu" aria-label="Menu" aria-expanded={props.menuOpen} onClick={props.onMenu}><Menu /></button>

@@ -1,6 +1,6 @@
 import { useState, type FormEvent, type ReactNode } from 'react';
 import { useAllowed, type Change } from '../lib/allowed';
-import { refresh } from '../lib/api';
+import { ApiError, refresh, type Query } from '../lib/api';
 import { useSession } from '../lib/session';
 import { oneLine } from '../lib/text';
 import { Command } from './Command';
@@ -9,6 +9,8 @@ import { Field } from './Field';
 import { Failure } from './States';
 import { Status } from './Text';
 import { announce } from './Toast';
+import { useLastWord } from './useLastWord';
+import { useSeen } from './useSeen';
 
 /** The properties of an ActionButton. Only a harmless one can do without an action. */
 export type ActionButtonProps = ButtonProps & (Change | { harmless: true });
@@ -45,8 +47,17 @@ export interface ActionDialogProps {
   submit: string;
   /** The command line that does the same. */
   command: string;
-  /** Runs the action, and returns a sentence that says what was done. If it throws, the dialog stays as it is and says why. */
-  run: () => Promise<string>;
+  /**
+   * Runs the action on the version that the user has seen, and returns a sentence that says what was done. If it throws, the
+   * dialog stays as it is and says why.
+   */
+  run: (seen: string) => Promise<string>;
+  /** The current version of what the dialog shows. If it changes, the action waits until the user has accepted the new one. */
+  version?: string;
+  /** The input that a preview is made from. Another input may give another version without a question. */
+  input?: string;
+  /** The answers that the action depends on. It cannot run while one is missing or has failed, and the dialog says why. */
+  needs?: Query<unknown>[];
   onClose: () => void;
   /** For a destructive action: what is lost, as a sentence. The dialog adds the cluster's name. */
   loss?: string;
@@ -59,31 +70,61 @@ export interface ActionDialogProps {
   children?: ReactNode;
 }
 
+/** Reports whether a request may have had its effect although it has failed. */
+function isUncertain(error: unknown): boolean {
+  return error instanceof ApiError && (error.status === 0 || error.problem.code === 'K1005');
+}
+
 /** Asks for an action's arguments, shows its command, runs it, and loads the page's data again. */
 export function ActionDialog(props: ActionDialogProps): ReactNode {
   const { cluster } = useSession();
   const [typed, setTyped] = useState('');
   const [running, setRunning] = useState(false);
   const [error, setError] = useState<unknown>();
+  const seen = useSeen(props.version, props.input);
+  const lastWord = useLastWord(props.title);
+
+  const close = (): void => {
+    lastWord.silence();
+    props.onClose();
+  };
+
+  const accept = (): void => {
+    seen.accept();
+    setTyped('');
+    setError(undefined);
+  };
+
   const submit = async (event: FormEvent): Promise<void> => {
     event.preventDefault();
     event.stopPropagation(); // the button may be inside another form
     if (running) return;
+
     setRunning(true);
     setError(undefined);
+    lastWord.silence();
     try {
-      announce(await props.run());
+      announce(await props.run(seen.version));
       props.onClose();
     } catch (caught) {
       setError(caught);
+      lastWord.report(caught);
     }
+
     setRunning(false);
     refresh();
   };
+
   const unconfirmed = props.confirm !== undefined && typed !== oneLine(props.confirm);
+  const missing = props.needs?.filter((query) => !query.isSuccess) ?? [];
+  const failure = error ?? missing.find((query) => query.error)?.error ?? undefined;
+
+  // A failure is about the input as it was, unless it is not known whether the action has happened.
+  const forgetFailure = (): void => setError(isUncertain(error) ? error : undefined);
+
   return (
-    <Dialog title={props.title} wide={props.wide} onClose={props.onClose}>
-      <form className="stack" onSubmit={(event) => void submit(event)}>
+    <Dialog title={props.title} wide={props.wide} onClose={close}>
+      <form className="stack" onSubmit={(event) => void submit(event)} onChange={forgetFailure}>
         {props.children}
         {props.loss !== undefined && (
           <div className="notice warning">
@@ -93,11 +134,18 @@ export function ActionDialog(props: ActionDialogProps): ReactNode {
         )}
         {props.confirm !== undefined && <Field label={`Type ${oneLine(props.confirm)} to confirm`} value={typed} onChange={setTyped} />}
         <Command line={props.command} destructive={props.loss !== undefined} />
-        {error !== undefined && <Failure error={error} />}
+        {failure !== undefined && <Failure error={failure} />}
+        {isUncertain(error) && <Status tone="warning">This may have been done all the same. Check before you repeat it.</Status>}
+        {seen.isOutdated && !running && (
+          <div className="notice warning" role="alert">
+            <Status tone="warning">This has changed since you opened the dialog, which now shows the new state.</Status>
+            <div className="row"><button type="button" onClick={accept}>Continue with the new state</button></div>
+          </div>
+        )}
         <div className="row end">
-          <button type="button" data-cancel onClick={props.onClose}>Cancel</button>
+          <button type="button" data-cancel onClick={close}>Cancel</button>
           <button type="submit" className={props.loss === undefined ? 'primary' : 'primary danger'}
-            disabled={unconfirmed || props.disabled} aria-busy={running}>
+            disabled={unconfirmed || props.disabled || missing.length > 0 || seen.isOutdated} aria-busy={running}>
             {running ? 'Working…' : props.submit}
           </button>
         </div>

@@ -1,7 +1,8 @@
 import { Lock, PowerOff, SearchX } from 'lucide-react';
 import type { ReactNode } from 'react';
-import { ApiError, problemOf, type Query } from '../lib/api';
+import { problemOf, type Query } from '../lib/api';
 import { isPlainCommand } from '../lib/command';
+import { useShown } from '../lib/failures';
 import { sentence, visible } from '../lib/text';
 import { Command } from './Command';
 import { Status } from './Text';
@@ -14,6 +15,8 @@ export function Remedy({ text }: { text: string }): ReactNode {
 
 /** Says what has failed, why, and what to try. */
 export function Failure({ error }: { error: unknown }): ReactNode {
+  useShown(error);
+
   const problem = problemOf(error);
   return (
     <div className="notice error" role="alert">
@@ -76,8 +79,6 @@ export function Unavailable({ error }: { error: unknown }): ReactNode {
 
 /** Shows the answer to a query, or why there is none. During an outage the last answer stays, dimmed. */
 export function Loaded<T>({ query, rows, children }: { query: Query<T>; rows?: number; children: (data: T) => ReactNode }): ReactNode {
-  const outage = query.error instanceof ApiError && query.error.outage;
-  if (query.error && !(outage && query.data !== undefined)) return <Unavailable error={query.error} />;
-  if (query.data === undefined) return <Skeleton rows={rows} />;
-  return <div className={outage ? 'loaded stale' : 'loaded'}>{children(query.data)}</div>;
+  if (query.data === undefined) return query.error ? <Unavailable error={query.error} /> : <Skeleton rows={rows} />;
+  return <div className={query.error ? 'loaded stale' : 'loaded'}>{children(query.data)}</div>;
 }

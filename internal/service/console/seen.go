@@ -1,0 +1,38 @@
+package console
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+
+	"github.com/klamm/klamm/internal/client/failure"
+)
+
+// versionOf returns a digest of the facts on which a user decides to take an action. The GET that shows those facts sends
+// their version, and the POST brings it back as the field seen.
+//
+// The facts must leave out what changes all the time, such as an age or the end of a busy log, or the action could never
+// be taken. An action on such a thing carries the extent that was shown instead, and applies only to that. They must also
+// leave out secrets, because a digest lets its reader check guesses.
+func versionOf(facts ...any) string {
+	encoded, err := json.Marshal(facts)
+	if err != nil {
+		panic("console: the facts of a version are not JSON: " + err.Error())
+	}
+
+	digest := sha256.Sum256(encoded)
+	return hex.EncodeToString(digest[:12])
+}
+
+// checkSeen fails unless the version that the user has seen is the current one. what names the thing, as in "topic orders".
+func checkSeen(what, seen, current string) error {
+	if seen == current {
+		return nil
+	}
+
+	return &failure.Error{
+		Code: failure.CodeRefused,
+		What: "nothing was done, because " + what + " has changed since it was shown",
+		Try:  "check the new state, and decide again",
+	}
+}
