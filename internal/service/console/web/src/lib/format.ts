@@ -45,11 +45,23 @@ export function rate(perSecond: number | null | undefined): string {
   return perSecond === null || perSecond === undefined ? unknown : `${rounded(perSecond)} /s`;
 }
 
-/** Returns milliseconds since 1970 or an RFC 3339 time in the browser's zone, as in "2026-12-24 18:00:05.120". */
+/**
+ * Returns milliseconds since 1970 or an RFC 3339 time in the browser's zone, as in "2026-12-24T18:00:05.120+01:00". With its
+ * offset and without a space, it is the same instant in every field, in CEL and in a shell. So do not cut it.
+ */
 export function time(when: number | string | null | undefined): string {
   const date = new Date(when ?? NaN);
-  const local = new Date(date.getTime() - date.getTimezoneOffset() * 60_000);
-  return Number.isNaN(local.getTime()) ? unknown : local.toISOString().replace('T', ' ').replace('Z', '');
+  const minutesEast = -Math.round(date.getTimezoneOffset());
+  const local = new Date(date.getTime() + minutesEast * 60_000);
+  if (Number.isNaN(local.getTime())) return unknown;
+
+  const hoursAndMinutes = new Date(Math.abs(minutesEast) * 60_000).toISOString().slice(11, 16);
+  return local.toISOString().replace('Z', `${minutesEast < 0 ? '-' : '+'}${hoursAndMinutes}`);
+}
+
+/** Like time, without the milliseconds. */
+export function timeToSecond(when: number | string | null | undefined): string {
+  return time(when).replace(/\.\d+/, '');
 }
 
 /** Joins names as a sentence does: a, b and c. After the first five, it counts the rest. */

@@ -1,7 +1,7 @@
 import { useState, type ReactNode } from 'react';
 import { post, useGet, type Int64, type List } from '../../lib/api';
 import { klamm } from '../../lib/command';
-import { bytes, count, time, unknown } from '../../lib/format';
+import { bytes, count, timeToSecond, unknown } from '../../lib/format';
 import { href, navigate } from '../../lib/router';
 import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Field } from '../../ui/Field';
@@ -42,9 +42,9 @@ const columns: Column<DeletedTopic>[] = [
   { title: 'Topic', cell: (topic) => <Text value={topic.name} /> },
   { title: 'Partitions', kind: 'number', cell: (topic) => count(topic.partitions) },
   { title: 'Size', kind: 'number', hint: 'Of all replicas', cell: (topic) => <Amount text={bytes(topic.bytes)} /> },
-  { title: 'Deleted', kind: 'code', cell: (topic) => time(topic.deleted_time).slice(0, 19) },
+  { title: 'Deleted', kind: 'code', cell: (topic) => timeToSecond(topic.deleted_time) },
   { title: 'By', cell: (topic) => <Text value={topic.deleted_by || unknown} /> },
-  { title: 'Kept until', kind: 'code', cell: (topic) => time(topic.until_time).slice(0, 16) },
+  { title: 'Kept until', kind: 'code', cell: (topic) => timeToSecond(topic.until_time) },
   {
     title: 'Actions', kind: 'actions',
     cell: (topic) => (

@@ -1,7 +1,7 @@
 import { Suspense, lazy, useState, type ReactNode } from 'react';
 import { post, useGet } from '../../lib/api';
 import { klamm } from '../../lib/command';
-import { bytes, numbered, plural, rate, time } from '../../lib/format';
+import { bytes, numbered, plural, rate, timeToSecond } from '../../lib/format';
 import { navigate } from '../../lib/router';
 import { sentence } from '../../lib/text';
 import { ActionButton, ActionDialog } from '../../ui/Action';
@@ -31,7 +31,7 @@ function DeleteDialog({ topic, onClose }: { topic: Topic; onClose: () => void })
   const run = async (): Promise<string> => {
     const { until } = await post<{ until?: number }>('/topic/delete', { name: topic.name });
     navigate('/topics');
-    return `Deleted topic ${topic.name}.${until ? ` You can restore it until ${time(until).slice(0, 16)}.` : ''}`;
+    return `Deleted topic ${topic.name}.${until ? ` You can restore it until ${timeToSecond(until)}.` : ''}`;
   };
   const { impact, pending } = useImpact(topic.name, { delete: true });
   const records = topic.unread_partitions ? 'all their records' : `up to ${plural(topic.records, 'record')}`;
