@@ -137,6 +137,11 @@ func (o *observed) send(web *http.Client, service, route, body string) (status i
 	}
 	defer response.Body.Close()
 
+	// The console wants to hear which version the user has seen, before the brokers get to refuse the change.
+	if response.StatusCode == http.StatusPreconditionFailed && !strings.HasPrefix(body, `{"seen":`) {
+		return o.send(web, service, route, `{"seen":`+response.Header.Get("ETag")+","+body[1:])
+	}
+
 	text, _ := io.ReadAll(response.Body) // the console breaks off an export that fails
 	return response.StatusCode, string(text)
 }

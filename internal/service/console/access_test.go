@@ -60,6 +60,16 @@ func call(s *Service, pattern, body string, headers ...string) *httptest.Respons
 	return w
 }
 
+// act is call for a user who has seen the current version of what the request changes.
+func act(s *Service, pattern, body string, headers ...string) *httptest.ResponseRecorder {
+	w := call(s, pattern, body, headers...)
+	if w.Code != http.StatusPreconditionFailed {
+		return w
+	}
+
+	return call(s, pattern, `{"seen":`+w.Header().Get("ETag")+","+body[1:], headers...)
+}
+
 func TestEveryRouteHasARuleThatIsEnforced(t *testing.T) {
 	locked := start(t, map[string]string{"bootstrap.servers": "localhost:1", "security.protocol": "SASL_PLAINTEXT"})
 	readOnly := start(t, map[string]string{"bootstrap.servers": apptest.Broker(t), KeyReadOnly: "true"})
@@ -126,7 +136,7 @@ func TestRequestsHaveTheUsersRightsAndNotTheConsoles(t *testing.T) {
 		"POST /topic/delete":                 `{"name":"orders"}`,
 		"POST /records/produce":              `{"topic":"orders","line":"{\"value\":\"v\"}"}`,
 	} {
-		if w := call(s, pattern, body, cookie...); w.Code != http.StatusForbidden {
+		if w := act(s, pattern, body, cookie...); w.Code != http.StatusForbidden {
 			t.Errorf("%s: %d %s", pattern, w.Code, w.Body)
 		}
 	}

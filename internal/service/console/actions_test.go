@@ -162,7 +162,7 @@ func TestAnActionIsOfferedOnlyWithAllOfItsRights(t *testing.T) {
 				return
 			}
 
-			w = call(s, "POST "+a.path, a.body, cookie...)
+			w = act(s, "POST "+a.path, a.body, cookie...)
 			if (w.Code == http.StatusOK) != allowed {
 				t.Errorf("%s with %q: %d %s", a.path, rights, w.Code, w.Body)
 			}

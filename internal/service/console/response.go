@@ -64,6 +64,10 @@ func writeError(w http.ResponseWriter, err error) {
 	if exceeded, ok := errors.AsType[*budget.ExceededError](err); ok {
 		status = exceeded.HTTPStatus()
 	}
+	if outdated, ok := errors.AsType[*outdatedError](err); ok {
+		status = http.StatusPreconditionFailed
+		w.Header().Set("ETag", `"`+outdated.current+`"`)
+	}
 	if errors.Is(err, errNoSession) {
 		p, status = problem{Code: failure.CodeAuth, What: errNoSession.Error()}, http.StatusUnauthorized
 	}

@@ -30,9 +30,18 @@ func checkSeen(what, seen, current string) error {
 		return nil
 	}
 
+	return &outdatedError{what, current}
+}
+
+// outdatedError refuses an action on another version than the current one. Its response has that version as its ETag.
+type outdatedError struct{ what, current string }
+
+func (e *outdatedError) Error() string { return e.Unwrap().Error() }
+
+func (e *outdatedError) Unwrap() error {
 	return &failure.Error{
 		Code: failure.CodeRefused,
-		What: "nothing was done, because " + what + " has changed since it was shown",
+		What: "nothing was done, because " + e.what + " has changed since it was shown",
 		Try:  "check the new state, and decide again",
 	}
 }
