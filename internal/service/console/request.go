@@ -98,11 +98,15 @@ func (q *request) number(name string, fallback int64) (int64, error) {
 	return n, nil
 }
 
-// matches reports whether one of some texts contains the parameter filter, in any case.
+// matches reports whether one of some texts contains the parameter filter, in any case. A filter that ends in * also
+// matches the texts that begin exactly with the rest, as in an ACL.
 func (q *request) matches(texts ...string) bool {
-	filter := strings.ToLower(strings.TrimSpace(q.query.Get("filter")))
+	typed := strings.TrimSpace(q.query.Get("filter"))
+	filter := strings.ToLower(typed)
+	prefix, isPrefix := strings.CutSuffix(typed, "*")
+
 	for _, text := range texts {
-		if filter == "" || strings.Contains(strings.ToLower(text), filter) {
+		if strings.Contains(strings.ToLower(text), filter) || isPrefix && strings.HasPrefix(text, prefix) {
 			return true
 		}
 	}

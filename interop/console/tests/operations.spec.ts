@@ -27,6 +27,10 @@ test('the history, clients, teams, tiers and backups are shown, and a topic is t
     await page.getByRole('link', { name: 'Teams' }).click();
     await expect(page.getByRole('row', { name: /^payments/ })).toContainText('3 of 4');
     await inspect(page, 'teams');
+
+    klamm.run(['topic', 'create', 'old-payments.x']);
+    await page.getByRole('link', { name: '1 topic' }).click();
+    await expect(page.getByRole('table', { name: 'Topics' }).getByRole('link')).toHaveText(['payments.in']);
   });
 
   await test.step('tiers', async () => {

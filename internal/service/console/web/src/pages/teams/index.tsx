@@ -26,6 +26,7 @@ function usageColumn(title: string, resource: Resource, format: (n: Int64) => st
     const [used, limit] = [team[resource], team[`${resource}_limit`]];
     const text = used === null ? unknown : format(used);
     if (limit === null) return text;
+    if (used === null) return <>{text} <span className="muted">of {format(limit)}</span></>;
 
     const fraction = Number(used) / Number(limit);
     return (
@@ -42,7 +43,7 @@ const columns: Column<Team>[] = [
   { title: 'Member groups', kind: 'text', cell: ({ groups }) => groups.length > 0 && <Text value={groups.join('; ')} /> },
   {
     title: 'Topics',
-    cell: (team) => <Link to={href(['topics'], { filter: team.prefix })}>{plural(team.topics, 'topic')}</Link>,
+    cell: (team) => <Link to={href(['topics'], { filter: `${team.prefix}*` })}>{plural(team.topics, 'topic')}</Link>,
   },
   usageColumn('Produce', 'produce_byte_rate', (n) => `${bytes(n)}/s`),
   usageColumn('Consume', 'consume_byte_rate', (n) => `${bytes(n)}/s`),
