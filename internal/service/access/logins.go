@@ -84,9 +84,7 @@ func NewLogins(properties map[string]string, secret func(string) (string, error)
 
 // Authenticate returns who makes a request. An error other than ErrNoCredentials and ErrRejected means that no broker answered.
 func (l *Logins) Authenticate(r *http.Request) (*Caller, error) {
-	mac := hmac.New(sha256.New, []byte(l.secret))
-	mac.Write([]byte(r.Header.Get("Authorization")))
-	key := [sha256.Size]byte(mac.Sum(nil))
+	key := l.keyOf(r.Header.Get("Authorization"))
 	l.mu.Lock()
 	caller := l.callers[key]
 	l.mu.Unlock()
@@ -114,6 +112,15 @@ func (l *Logins) Authenticate(r *http.Request) (*Caller, error) {
 		return caller, nil
 	}
 	return nil, ErrRejected
+}
+
+// Forget makes the next Authenticate with some Authorization header ask a broker, whatever was cached.
+func (l *Logins) Forget(authorization string) {
+	key := l.keyOf(authorization)
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.callers, key)
 }
 
 // WithTokens returns a configuration that logs in with a token that changes. token returns the present one.
@@ -165,6 +172,12 @@ func (l *Logins) credentials(r *http.Request) (name string, mechanisms []sasl.Me
 		mechanisms[0], mechanisms[i] = mechanisms[i], mechanisms[0]
 	}
 	return name, mechanisms
+}
+
+func (l *Logins) keyOf(authorization string) [sha256.Size]byte {
+	mac := hmac.New(sha256.New, []byte(l.secret))
+	mac.Write([]byte(authorization))
+	return [sha256.Size]byte(mac.Sum(nil))
 }
 
 func (l *Logins) remember(key [sha256.Size]byte, caller *Caller) {

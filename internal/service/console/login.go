@@ -144,6 +144,9 @@ func logIn(q *request) (any, error) {
 	if strings.Contains(fresh.user, ":") { // the rest of the name would become a part of the password
 		return nil, q.concludeLogin(fresh, failure.Invalid("a user with a colon in the name cannot log in to the console"))
 	}
+
+	// The cache would still accept a user who was just deleted, or her old password.
+	q.console.sessions.logins.Forget(fresh.authorization)
 	return nil, q.concludeLogin(fresh, q.console.sessions.admit(q.ctx, fresh))
 }
 
