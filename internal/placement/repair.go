@@ -62,8 +62,10 @@ func (p *Plan) widespreadOutage() bool {
 			down++
 		}
 	}
-	return down > 1 && 3*down >= up+down
+	return isWidespread(up, down)
 }
+
+func isWidespread(up, down int) bool { return down > 1 && 3*down >= up+down }
 
 // rebuildPartition replaces all lost replicas in one move, which might otherwise never have enough in sync to end.
 func (p *Plan) rebuildPartition(part *partition) obstacle {

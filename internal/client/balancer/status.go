@@ -130,6 +130,11 @@ func (s *Status) Draining(id int32) bool {
 	return node.Draining
 }
 
+// HasStranded reports whether a node that is down has replicas that cannot be rebuilt.
+func (s *Status) HasStranded() bool {
+	return slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Stranded > 0 && !n.RebuildAt.IsZero() })
+}
+
 // Emptied reports whether a node is known to hold no replicas.
 func (s *Status) Emptied(id int32) bool {
 	node, known := s.Node(id)

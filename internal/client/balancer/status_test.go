@@ -42,6 +42,11 @@ func TestTheSummaryNamesDrainsAndRebuilds(t *testing.T) {
 			State: balancing.Ready, Nodes: []balancing.Node{{ID: 2, Down: true, Replicas: 7,
 				RebuildAt: now.Add(5 * time.Second)}},
 		},
+		"ready: 6 of 7 replicas of node 2 cannot be rebuilt, because there is no room; the rest will be rebuilt in 5 s": {
+			State: balancing.Ready, Nodes: []balancing.Node{{
+				ID: 2, Down: true, Replicas: 7, RebuildAt: now.Add(5 * time.Second), Stranded: 6, StrandedReason: "there is no room",
+			}},
+		},
 		"moving: rebuilding the replicas of node 2 (7 left)": {
 			State: balancing.Moving, Nodes: []balancing.Node{{ID: 2, Down: true, Replicas: 7, RebuildAt: now}},
 		},

@@ -86,9 +86,18 @@ func (n Node) activity(now time.Time) string {
 		return fmt.Sprintf("draining node %d (%s left)", n.ID, left)
 	case !n.Down || n.RebuildAt.IsZero():
 		return ""
-	case n.RebuildAt.After(now):
-		wait := max(n.RebuildAt.Sub(now).Round(time.Second), time.Second)
-		return fmt.Sprintf("the replicas of node %d will be rebuilt in %s", n.ID, humanize.Duration(wait))
+	case !n.RebuildAt.After(now):
+		return fmt.Sprintf("rebuilding the replicas of node %d (%d left)", n.ID, n.Replicas)
 	}
-	return fmt.Sprintf("rebuilding the replicas of node %d (%d left)", n.ID, n.Replicas)
+
+	wait := humanize.Duration(max(n.RebuildAt.Sub(now).Round(time.Second), time.Second))
+	if n.Stranded == 0 {
+		return fmt.Sprintf("the replicas of node %d will be rebuilt in %s", n.ID, wait)
+	}
+
+	text := fmt.Sprintf("%d of %s of node %d cannot be rebuilt, because %s", n.Stranded, left, n.ID, n.StrandedReason)
+	if n.Stranded < n.Replicas {
+		text += "; the rest will be rebuilt in " + wait
+	}
+	return text
 }

@@ -84,6 +84,9 @@ func (s *Cluster) checkBalancer(now time.Time) []Result {
 	case s.balancer.Paused:
 		result.Status = StatusWarning
 		result.Try = s.balancer.Remedy()
+	case s.balancer.HasStranded():
+		result.Status = StatusWarning
+		result.Try = "start the nodes that are down, or add a node"
 	}
 	return []Result{result}
 }

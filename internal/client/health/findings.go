@@ -9,6 +9,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/protocol/balancing"
 )
 
 // Finding is the result of a check, with its cause.
@@ -43,6 +44,7 @@ func (s *Cluster) findings(report Report, versions map[int32]Version, minISR map
 		UnderMinISR:     waitForDown(few),
 		UnderReplicated: waitForDown(thin),
 		Leaders:         len(down) > 0,
+		Balancer:        s.balancer != nil && s.balancer.State != balancing.Stalled && s.balancer.HasStranded(),
 	}
 
 	// A broker that is down cannot report its disks.

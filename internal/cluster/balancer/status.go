@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/klamm/klamm/internal/placement"
@@ -71,8 +72,11 @@ func leadersStay(r *Round) []balancing.Unmet {
 func (m *Machine) nodes(v *view) []balancing.Node {
 	nodes := make([]balancing.Node, len(v.brokers))
 	byID := make(map[int32]*balancing.Node, len(v.brokers))
+	stranded := placement.FindStranded(v.brokers, v.parts)
 	for i, b := range v.brokers {
 		nodes[i] = m.node(b)
+		nodes[i].Stranded = stranded[b.ID].Replicas
+		nodes[i].StrandedReason = strings.Join(stranded[b.ID].Reasons, ", or ")
 		byID[b.ID] = &nodes[i]
 	}
 
