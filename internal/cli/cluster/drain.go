@@ -39,6 +39,9 @@ func drain(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			for _, warning := range d.Warnings(ctx, cl) {
+				a.Say("warning: %s", warning)
+			}
 
 			if d.Delegable {
 				return drainByBalancer(ctx, a, cl, flags, s, d, id)

@@ -54,6 +54,7 @@ func nodeList(a *app.App) *cobra.Command {
 				a.Say("there is no active controller, so no node can be fenced or elected; see klamm cluster health")
 			}
 
+			s.AskMoves(ctx, cl)
 			rows := s.Nodes(health.LogDirs(ctx, cl))
 			return app.PrintList(a, form, app.List[health.Node]{
 				Items: rows, Columns: nodeColumns(rows), ID: func(r health.Node) string { return fmt.Sprint(r.ID) },

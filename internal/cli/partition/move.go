@@ -300,13 +300,7 @@ func verify(a *app.App) *cobra.Command {
 				}
 			}
 			if !*dry && !s.ClientsMove() {
-				var ids []int32
-				for _, b := range s.Brokers {
-					if !slices.Contains(s.Fenced, b.ID) {
-						ids = append(ids, b.ID)
-					}
-				}
-				n, err := reassign.Unthrottle(ctx, cl, ids, s.Topics.Names())
+				n, err := s.UnthrottleAll(ctx, cl)
 				if err != nil {
 					return err
 				}

@@ -228,7 +228,7 @@ func stranger(err error) *Error {
 	case strings.HasPrefix(text, "invalid large response size"), strings.HasPrefix(text, "invalid negative response size"):
 		f.Why, f.Try = "the server there does not speak Kafka's protocol", "-b HOST:PORT with the port of a broker"
 	case errors.As(err, &first), errors.Is(err, io.EOF):
-		f.Why = "the broker closed the connection immediately; it probably expects other security settings"
+		f.Why = "the broker closed the connection immediately; unless it is stopping, it probably expects other security settings"
 		f.Try = "-X security.protocol=PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, whichever the broker's listener uses"
 	default:
 		return nil

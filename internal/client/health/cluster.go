@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
@@ -20,6 +22,7 @@ import (
 	"github.com/klamm/klamm/internal/client/balancer"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/reassign"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/protocol/slowdisk"
 )
@@ -53,6 +56,7 @@ type Cluster struct {
 	Members    []Member
 	Topics     kadm.TopicDetails
 	quorum     Quorum
+	moves      kadm.ListPartitionReassignmentsResponses // only AskMoves sets it
 
 	// Only Check sets these.
 	balancer    *balancer.Status  // nil if there is none
@@ -131,6 +135,30 @@ func (s *Cluster) findController(ctx context.Context, cl *client.Client) {
 	default: // the brokers answer, but no controller does
 		s.quorum, s.Controller = Quorum{lost: true}, -1
 	}
+}
+
+// AskMoves finds the replicas that moves are adding, so that Lagging leaves them out. If the controller does not tell, they count
+// as out of sync.
+func (s *Cluster) AskMoves(ctx context.Context, cl *client.Client) {
+	if s.Controller < 0 || s.quorum.refusal != nil || !slices.ContainsFunc(s.Topics.Sorted(), s.hasUnderReplicated) {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
+	defer cancel()
+	s.moves, _ = reassign.Ongoing(ctx, cl, nil)
+}
+
+// Lagging returns the replicas of a partition that are out of sync, without those that a move is known to be adding.
+func (s *Cluster) Lagging(p kadm.PartitionDetail) []int32 {
+	if len(p.ISR) >= len(p.Replicas) {
+		return nil
+	}
+
+	adding := s.moves[p.Topic][p.Partition].AddingReplicas
+	return slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool {
+		return slices.Contains(p.ISR, id) || slices.Contains(adding, id)
+	})
 }
 
 // Active returns the ids of the brokers that serve clients.
@@ -256,6 +284,9 @@ func ErrorText(err error) string {
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return "connection refused"
 	}
+	if _, isClosed := errors.AsType[*kgo.ErrFirstReadEOF](err); isClosed || errors.Is(err, io.EOF) {
+		return "the connection was closed" // the security settings are right, because another broker has answered
+	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		return "no answer in " + humanize.Duration(BrokerTimeout)
 	}
@@ -301,9 +332,11 @@ func (s *Cluster) Nodes(dirs kadm.DescribedAllLogDirs) []Node {
 		for _, id := range p.Replicas {
 			if r := at[id]; r != nil {
 				r.Replicas++
-				if !slices.Contains(p.ISR, id) {
-					r.OutOfSync++
-				}
+			}
+		}
+		for _, id := range s.Lagging(p) {
+			if r := at[id]; r != nil {
+				r.OutOfSync++
 			}
 		}
 	})

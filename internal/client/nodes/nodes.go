@@ -53,6 +53,7 @@ func Missing(id int32) *failure.Error {
 // Describe collects the details of brokers.
 func Describe(ctx context.Context, cl *client.Client, s *health.Cluster, ids []int32) (pages []Details, fails []*failure.Error) {
 	dirs := health.LogDirs(ctx, cl)
+	s.AskMoves(ctx, cl)
 	rows := s.Nodes(dirs)
 	active := slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return !slices.Contains(s.Answering(), id) })
 	told := health.Versions(ctx, cl, active)

@@ -125,6 +125,17 @@ func (w *world) drain(id int32, o nodes.DrainOptions, rate int64) {
 	w.must(d.KeepEmpty(ctx, w.cl))
 }
 
+// wantWarnings checks how each warning of a drain begins.
+func (w *world) wantWarnings(id int32, o nodes.DrainOptions, want ...string) {
+	w.t.Helper()
+	d, err := nodes.PlanDrain(w.look(), id, o)
+	w.must(err)
+
+	if got := d.Warnings(w.t.Context(), w.cl); !slices.EqualFunc(got, want, strings.HasPrefix) {
+		w.t.Errorf("the warnings are %q, want %q", got, want)
+	}
+}
+
 func (w *world) undrain(id int32) {
 	w.t.Helper()
 	w.must(nodes.Undrain(w.t.Context(), w.cl, w.look(), id, func(string) {}))
@@ -172,6 +183,10 @@ func TestUndoingADrainBringsBackTheCopiesThatItDropped(t *testing.T) {
 		w.CreateTopic(w.t, "pairs", 3, 2)
 		w.write("orders", 1)
 
+		w.wantWarnings(3, nodes.DrainOptions{FewerReplicas: true},
+			"3 partitions lose a replica: orders/0, orders/1 and orders/2; the balancer brings it back",
+			"3 partitions are left with no more replicas than min.insync.replicas")
+
 		w.drain(3, nodes.DrainOptions{FewerReplicas: true}, 0)
 		w.awaitReplicas("orders", 2)
 		w.awaitShortage("warning", "one more failure stops writes to 3")
@@ -202,6 +217,16 @@ func TestUndoingADrainCancelsItsMovesAndRemovesTheirLimits(t *testing.T) {
 		w.drain(before[1], nodes.DrainOptions{Throttled: true}, 1024)
 		w.Until(w.t, "it moves", func(context.Context) bool { return len(w.look().Moving) == 1 })
 
+		cluster, err := health.Describe(w.t.Context(), w.cl, true)
+		w.must(err)
+		cluster.AskMoves(w.t.Context(), w.cl)
+		if all := cluster.Nodes(nil); slices.ContainsFunc(all, func(n health.Node) bool { return n.OutOfSync > 0 }) {
+			w.t.Errorf("the target of a move counts as out of sync: %+v", all)
+		}
+		if limits, err := reassign.Limits(w.t.Context(), w.cl, before); err != nil || len(limits) != 2 || limits[0].Rate != 1024 {
+			w.t.Errorf("the limits are %v: %v", limits, err)
+		}
+
 		w.undrain(before[1])
 		w.awaitReplicas("orders", 2)
 		if after := w.look().Partitions[0].Replicas; !slices.Equal(after, before) {
@@ -212,5 +237,25 @@ func TestUndoingADrainCancelsItsMovesAndRemovesTheirLimits(t *testing.T) {
 		if err != nil || limits > 0 {
 			w.t.Errorf("%d limits are left: %v", limits, err)
 		}
+	})
+}
+
+func TestNothingIsPromisedForTheReplicasOfADeadNodeThatCannotMove(t *testing.T) {
+	inBubble(t, 3, func(w *world) {
+		w.CreateTopic(w.t, "logs", 1, 1)
+		w.move(placement.Move{Topic: "logs", To: []int32{3}})
+		w.Until(w.t, "logs is on node 3", func(context.Context) bool {
+			return slices.Equal(w.look().Topics["logs"].Partitions[0].Replicas, []int32{3})
+		})
+		w.Kill(3)
+
+		w.Until(w.t, "health warns of the stranded replica", func(ctx context.Context) bool {
+			findings, _ := health.Diagnose(ctx, w.cl, health.Options{})
+			return slices.ContainsFunc(findings, func(f health.Finding) bool {
+				return f.Check == health.Balancer && f.Status == health.StatusWarning && f.Cause == health.Brokers &&
+					strings.Contains(f.Detail, "of node 3 cannot be rebuilt, because there is no leader")
+			})
+		})
+		w.wantWarnings(3, nodes.DrainOptions{}, "1 partition has no leader to copy from")
 	})
 }

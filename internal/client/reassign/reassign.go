@@ -328,6 +328,42 @@ func throttleReplicas(ctx context.Context, cl *client.Client, topic, leaders, fo
 	return nil
 }
 
+// Limit is the rate that Throttle has set on a broker.
+type Limit struct {
+	Broker int32 `json:"node_id"`
+	// Rate is in bytes per second. It is the lower one if the broker has different ones for sending and receiving.
+	Rate int64 `json:"bytes_per_second"`
+}
+
+// Limits returns the limits of those brokers that have one of their own. The result is never nil.
+func Limits(ctx context.Context, cl *client.Client, brokers []int32) ([]Limit, error) {
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+
+	keys := []string{LeaderRate, FollowerRate}
+	query := settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: humanize.IDTexts(brokers), Keys: keys}
+	configs := settings.Describe(ctx, cl, query)
+
+	limits := []Limit{}
+	for _, id := range brokers {
+		of := configs[fmt.Sprint(id)]
+		if f := of.Failure("could not read the replication limit of node %d", id); f != nil {
+			return nil, f
+		}
+
+		var rates []int64
+		for _, row := range of.Rows {
+			if rate, ok := of.Int(row.Key); ok && row.From() == kmsg.ConfigSourceDynamicBrokerConfig {
+				rates = append(rates, rate)
+			}
+		}
+		if len(rates) > 0 {
+			limits = append(limits, Limit{id, slices.Min(rates)})
+		}
+	}
+	return limits, nil
+}
+
 // Unthrottle removes the limits from brokers and topics that have some. It returns how many had.
 func Unthrottle(ctx context.Context, cl *client.Client, brokers []int32, topics []string) (count int, err error) {
 	for _, of := range []struct {

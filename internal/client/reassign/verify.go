@@ -1,10 +1,13 @@
 package reassign
 
 import (
+	"context"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/placement"
 )
 
@@ -38,4 +41,9 @@ func (s *State) ClientsMove() bool {
 		_, own := s.Balancer.Move(mv.Topic, mv.ID)
 		return !own
 	})
+}
+
+// UnthrottleAll is Unthrottle for all topics, and all brokers that are up.
+func (s *State) UnthrottleAll(ctx context.Context, cl *client.Client) (count int, err error) {
+	return Unthrottle(ctx, cl, slices.Sorted(maps.Keys(s.Addrs)), s.Topics.Names())
 }
