@@ -8,6 +8,7 @@ import (
 	"regexp/syntax"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
@@ -132,6 +133,20 @@ func AsStandby(properties map[string]string) map[string]string {
 func (d *Definition) CopiesTopic(name string) bool {
 	return !slices.Contains(ownTopics, name) && d.includes(KeyTopicsInclude, KeyTopicsExclude, name)
 }
+
+// ExcludesTopic reports whether the user's patterns leave out a topic that a mirror copies by default.
+func (d *Definition) ExcludesTopic(name string) bool {
+	return !d.CopiesTopic(name) && defaultDefinition().CopiesTopic(name)
+}
+
+// defaultDefinition has only the default patterns.
+var defaultDefinition = sync.OnceValue(func() *Definition {
+	d := &Definition{patterns: map[string]*regexp.Regexp{}}
+	for key, list := range defaultPatterns {
+		_ = d.setPatterns(key, list) // they are valid
+	}
+	return d
+})
 
 // IsRepartition reports whether a topic has the name of one from which a stream application deletes what it has read.
 func IsRepartition(topic string) bool { return strings.HasSuffix(topic, "-repartition") }

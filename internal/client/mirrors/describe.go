@@ -13,6 +13,8 @@ import (
 const (
 	// ReportInterval is how often the service stores a status although nothing has changed.
 	ReportInterval = 15 * time.Second
+	// late is the age at which the next status should have arrived. A busy service may need longer, so it is no problem yet.
+	late = ReportInterval + 5*time.Second
 	// overdue is the age at which a status no longer tells what a failover would lose.
 	overdue = 2 * ReportInterval
 	// silence is how long a mirror may lack a new status before the service counts as absent.
@@ -93,6 +95,15 @@ func Describe(m *Stored, now time.Time) *Description {
 	d.findCut()
 	d.judgeAll(d.status)
 	return d.Description
+}
+
+// Silence returns the age of the last status if the next one is late, and otherwise 0. The description may then be outdated.
+func (d *Description) Silence(now time.Time) time.Duration {
+	if d.Checked == nil || d.State == StatePromoted || now.Sub(*d.Checked) <= late {
+		return 0
+	}
+
+	return now.Sub(*d.Checked)
 }
 
 // findHold finds what keeps the whole mirror from copying.
@@ -219,7 +230,7 @@ func (d *describer) partition(id PartitionID, status TopicStatus) PartitionDescr
 	}
 
 	// An old status would show a mirror that nobody runs as being up to date.
-	if p.End >= 0 && p.Copied >= 0 && d.now.Sub(d.status.At) <= silence {
+	if p.End >= 0 && p.Copied >= 0 && d.now.Sub(d.status.At) <= overdue {
 		p.Offsets = new(max(p.End-p.Copied, 0))
 	}
 

@@ -217,6 +217,8 @@ type Status struct {
 	Cut *CutStatus `json:"cut,omitempty"`
 	// MissingTopics are the source's topics that the mirror includes, and has no copy of.
 	MissingTopics []string `json:"missing_topics,omitempty"`
+	// ExcludedTopics are the source's topics that the user's patterns leave out.
+	ExcludedTopics Excluded `json:"excluded_topics,omitzero"`
 	// SourceLacks are the home's topics that the mirror includes, and the source lacks. It is set only while topics are reversed.
 	SourceLacks []string `json:"source_lacks,omitempty"`
 	// MissingUsers are the SCRAM users that only the cluster with the originals has.

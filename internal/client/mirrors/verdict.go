@@ -24,6 +24,8 @@ type Verdict struct {
 
 	// MissingTopics have no copy, or one that has never been complete.
 	MissingTopics []string `json:"missing_topics"`
+	// ExcludedTopics have no copy on purpose, so they are no risk.
+	ExcludedTopics Excluded `json:"excluded_topics,omitzero"`
 	// MissingGroups have no offsets to continue at.
 	MissingGroups []string `json:"missing_groups"`
 	// MissingUsers cannot log in, because no request reveals a password.
@@ -41,6 +43,32 @@ type Verdict struct {
 	Summary string `json:"summary"`
 }
 
+// Excluded stands for the topics that a mirror leaves out. A mirror of a few topics may leave out too many to store their names.
+type Excluded struct {
+	Count int `json:"count"`
+	// First names a few of them.
+	First []string `json:"first"`
+}
+
+// NewExcluded shortens a sorted list of names. An empty one becomes the zero value.
+func NewExcluded(names []string) Excluded {
+	const named = 3
+	return Excluded{Count: len(names), First: append([]string(nil), names[:min(len(names), named)]...)}
+}
+
+// text names the topics, or returns "" if there are none.
+func (e Excluded) text() string {
+	if e.Count == 0 {
+		return ""
+	}
+
+	names := client.Map(e.First, humanize.Quote)
+	if more := e.Count - len(names); more > 0 {
+		names = append(names, fmt.Sprintf("%d more", more))
+	}
+	return humanize.Pick(e.Count, "the excluded topic ", "the excluded topics ") + humanize.List(names)
+}
+
 // Amount is an upper limit for some records.
 type Amount struct {
 	// Seconds is the time in which they were written or processed.
@@ -53,12 +81,14 @@ type Amount struct {
 func (d *Description) judgeAll(status *Status) {
 	topics := slices.DeleteFunc(slices.Clone(d.Topics), func(t TopicDescription) bool { return !t.isCopy })
 	missing := slices.Clone(status.MissingTopics)
+	excluded := status.ExcludedTopics
 
 	switch forward := slices.DeleteFunc(slices.Clone(topics), func(t TopicDescription) bool { return t.Reversed }); {
 	case len(forward) > 0:
 		topics = forward
 	case len(topics) > 0:
 		missing = slices.Clone(status.SourceLacks)
+		excluded = Excluded{} // the failover is to the source, which has them
 	case len(d.Topics) > 0:
 		return
 	}
@@ -73,9 +103,10 @@ func (d *Description) judgeAll(status *Status) {
 	}
 
 	d.Failover = d.judge(topics, Verdict{
-		MissingTopics: missing,
-		MissingUsers:  status.MissingUsers,
-		UsersCompared: status.UsersCompared,
+		MissingTopics:  missing,
+		ExcludedTopics: excluded,
+		MissingUsers:   status.MissingUsers,
+		UsersCompared:  status.UsersCompared,
 	})
 	d.Failover.AtRisk = d.Failover.AtRisk || stranded && d.Standby
 
@@ -101,6 +132,7 @@ func (d *Description) judge(topics []TopicDescription, known Verdict) *Verdict {
 	v := &Verdict{
 		RepeatingGroups: []string{},
 		MissingTopics:   append([]string{}, known.MissingTopics...),
+		ExcludedTopics:  known.ExcludedTopics,
 		MissingGroups:   []string{},
 		MissingUsers:    append([]string{}, known.MissingUsers...),
 		UsersCompared:   known.UsersCompared,
@@ -195,7 +227,10 @@ func (v *Verdict) summarize() string {
 		repeats += " in " + nameAll("group", v.RepeatingGroups)
 	}
 
-	lacks := []string{nameAll("topic", v.MissingTopics), nameAll("group", v.MissingGroups), nameAll("login", v.MissingUsers)}
+	lacks := []string{
+		nameAll("topic", v.MissingTopics), nameAll("group", v.MissingGroups), nameAll("login", v.MissingUsers),
+		v.ExcludedTopics.text(),
+	}
 	lacks = slices.DeleteFunc(lacks, func(part string) bool { return part == "" })
 
 	loses := "loses"

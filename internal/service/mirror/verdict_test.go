@@ -137,5 +137,22 @@ func TestAFailoverLacksATopicDuringItsFirstCopy(t *testing.T) {
 		if v := f.describe().Failover; v.Loses.Seconds < 35 || v.Loses.Offsets != nil {
 			t.Errorf("%+v", v)
 		}
+		if d := f.describe(); d.Offsets != nil || d.Silence(time.Now()) < 35*time.Second {
+			t.Errorf("%+v", d)
+		}
+	})
+}
+
+func TestAFailoverLacksTheTopicsThatTheMirrorExcludes(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		for _, topic := range []string{"audit", "orders", "__private"} {
+			f.old.CreateTopic(t, topic, 1, 1)
+		}
+
+		f.start()
+		f.create(mirrors.KeyTopicsInclude + "=orders")
+		if v := f.awaitVerdict("and lacks the excluded topic audit"); v.AtRisk || v.ExcludedTopics.Count != 1 {
+			t.Errorf("%+v", v)
+		}
 	})
 }

@@ -17,6 +17,7 @@ const usersInterval = 10 * time.Second
 // that is when somebody asks.
 type missing struct {
 	topics, users []string
+	excluded      mirrors.Excluded
 	usersCompared bool
 	// usersDue is when the users are compared again, and usersUnknown why that has last failed, or nil.
 	usersDue     time.Time
@@ -27,16 +28,23 @@ type missing struct {
 func (r *Reconciler) findMissing(ctx context.Context, v *clusterView) {
 	m := &r.missing
 	m.topics = nil
+	var excluded []string
 	for name, t := range v.source.Topics {
-		if v.topics[name] == nil && !t.Internal && !t.Missing() && r.Definition.CopiesTopic(name) {
+		switch {
+		case v.topics[name] != nil || t.Internal || t.Missing():
+		case r.Definition.CopiesTopic(name):
 			m.topics = append(m.topics, name)
+		case r.Definition.ExcludesTopic(name):
+			excluded = append(excluded, name)
 		}
 	}
 	slices.Sort(m.topics)
+	slices.Sort(excluded)
+	m.excluded = mirrors.NewExcluded(excluded)
 
 	flowing := where(v.topics, (*mirrors.Topic).Flows)
 	if len(v.topics) > 0 && len(flowing) == 0 {
-		*m = missing{topics: m.topics}
+		*m = missing{topics: m.topics, excluded: m.excluded}
 		return
 	}
 	if time.Now().Before(m.usersDue) {

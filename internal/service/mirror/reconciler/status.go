@@ -39,7 +39,12 @@ func (r *Reconciler) loadStatus() {
 	r.erasures[0].progress.Store(new(r.reported.SourceErasures))
 	r.erasures[1].progress.Store(new(r.reported.HomeErasures))
 	r.groupsReadAt = r.reported.At
-	r.missing = missing{topics: r.reported.MissingTopics, users: r.reported.MissingUsers, usersCompared: r.reported.UsersCompared}
+	r.missing = missing{
+		topics:        r.reported.MissingTopics,
+		excluded:      r.reported.ExcludedTopics,
+		users:         r.reported.MissingUsers,
+		usersCompared: r.reported.UsersCompared,
+	}
 	for name, t := range r.reported.Topics {
 		for i, seconds := range t.Complete {
 			p := &progress{round: t.Round, complete: r.reported.At}
@@ -110,6 +115,7 @@ func (r *Reconciler) status() *mirrors.Status {
 	}
 
 	status.MissingTopics = r.missing.topics
+	status.ExcludedTopics = r.missing.excluded
 	status.MissingUsers = r.missing.users
 	status.UsersCompared = r.missing.usersCompared
 	status.Deliveries = r.deliveries(topics)
