@@ -15,12 +15,14 @@ const (
 	MostGroups = 8
 	// rateWindow is the minimum time between two marks. Rates cover one to two windows.
 	rateWindow = 30 * time.Second
+	// throttleWindow is how long a client counts as throttled after a delay. One at its limit is delayed only now and then.
+	throttleWindow = 10 * time.Second
 	// longestGroup limits what is kept of a group's name, in bytes.
 	longestGroup = 256
 )
 
 // Activity counts what a connection does, for the list of clients. The zero value is ready to use, and allocates
-// nothing until the connection produces, fetches or joins a group. All methods are safe for concurrent use, except
+// nothing until the connection produces, fetches, joins a group or is throttled. All methods are safe for concurrent use, except
 // Called, Fetches, Produced and Member, which only the connection's handlers may call.
 type Activity struct {
 	requests, in, out atomic.Int64
@@ -29,9 +31,11 @@ type Activity struct {
 	marks             atomic.Pointer[marks]
 }
 
-// traffic is the part of Activity for connections that transfer records or belong to a group.
+// traffic is the part of Activity for connections that transfer records, belong to a group, or exceed a quota.
 type traffic struct {
 	producedRecords, producedBytes, fetchedRecords, fetchedBytes atomic.Int64
+	// throttledUntil is when the latest delay by a quota ends, in milliseconds since 1970.
+	throttledUntil atomic.Int64
 
 	// Used by handlers only, so that repeated names need no lock.
 	lastProduced, lastFetched recent
@@ -141,6 +145,15 @@ func (a *Activity) Member(group string) {
 	if !known {
 		t.add(&t.groups, strings.Clone(group), MostGroups)
 	}
+}
+
+// Delayed records that a quota holds the client back until some time.
+func (a *Activity) Delayed(until time.Time) { a.carry().throttledUntil.Store(until.UnixMilli()) }
+
+// IsThrottled reports whether a quota holds the client back, or has done so a moment ago.
+func (a *Activity) IsThrottled(now time.Time) bool {
+	t := a.traffic.Load()
+	return t != nil && t.throttledUntil.Load() > now.Add(-throttleWindow).UnixMilli()
 }
 
 // carry returns the connection's traffic, and creates it on first use.

@@ -116,3 +116,17 @@ func TestRatesAreThoseOfTheLastMinute(t *testing.T) {
 		t.Errorf("totals %+v", got)
 	}
 }
+
+func TestAClientCountsAsThrottledUntilShortlyAfterItsDelay(t *testing.T) {
+	var a Activity
+	now := time.Unix(1e9, 0)
+	if a.IsThrottled(now) {
+		t.Error("a new connection is throttled")
+	}
+
+	end := now.Add(time.Minute)
+	a.Delayed(end)
+	if !a.IsThrottled(now) || !a.IsThrottled(end.Add(time.Second)) || a.IsThrottled(end.Add(throttleWindow)) {
+		t.Error("it is not throttled for just its delay and the window")
+	}
+}

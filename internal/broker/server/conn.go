@@ -216,6 +216,7 @@ func (c *conn) fill() error {
 func (c *conn) muteFor(d time.Duration, now int64) {
 	if until := now + int64(d); d > 0 && until > c.mute.Load() {
 		c.mute.Store(until)
+		c.Did.Delayed(time.Now().Add(d))
 	}
 }
 

@@ -143,6 +143,13 @@ func clientRows(rows []clientRow) app.List[clientRow] {
 		return func(r clientRow) string { return humanize.Bytes(int64(get(r))) + "/s" }
 	}
 	names := func(l []string) string { return humanize.OrDash(strings.Join(l, ",")) }
+	throttled := func(r clientRow) string {
+		if r.Throttled {
+			return "yes"
+		}
+		return "-"
+	}
+
 	return app.List[clientRow]{
 		Items: rows,
 		ID:    func(r clientRow) string { return r.Address },
@@ -155,6 +162,7 @@ func clientRows(rows []clientRow) app.List[clientRow] {
 			{Name: "in", Text: rate(func(r clientRow) float64 { return r.BytesInPerSecond })},
 			{Name: "out", Text: rate(func(r clientRow) float64 { return r.BytesOutPerSecond })},
 			{Name: "requests", Text: func(r clientRow) string { return fmt.Sprintf("%.1f/s", r.RequestsPerSecond) }},
+			{Name: "throttled", Sparse: true, Text: throttled},
 			{Name: "produces", Wide: true, Text: func(r clientRow) string { return names(r.TopicsProduced) }},
 			{Name: "records_produced", Wide: true},
 			{Name: "produced", Wide: true, Text: func(r clientRow) string { return fmt.Sprintf("%.1f/s", r.RecordsProducedPerSecond) }},

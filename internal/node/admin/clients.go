@@ -61,6 +61,8 @@ type Client struct {
 	TopicsFetched           []string `json:"topics_fetched"`
 
 	Groups []string `json:"groups"`
+	// Throttled says that a quota has delayed the client in the last seconds.
+	Throttled bool `json:"throttled"`
 
 	// These belong to KIP-714. They are empty unless the client has asked which metrics to send.
 	ClientInstanceID string     `json:"client_instance_id"`
@@ -94,6 +96,7 @@ func (p clientsPage) clientLine(c *server.Connection, now time.Time) Client {
 		RecordsProduced: t.ProducedRecords, RecordsProducedPerSecond: r.ProducedRecords, BytesProduced: t.ProducedBytes, BytesProducedPerSecond: r.ProducedBytes,
 		RecordsFetched: t.FetchedRecords, RecordsFetchedPerSecond: r.FetchedRecords, BytesFetched: t.FetchedBytes, BytesFetchedPerSecond: r.FetchedBytes,
 	}
+	l.Throttled = c.Did.IsThrottled(now)
 	if c.Remote != nil {
 		l.Address = c.Remote.String()
 	}
