@@ -42,13 +42,20 @@ func Limits() []Limit {
 	}
 }
 
-// Parse reads a value of the limit as people write it, such as 10MB or 20%.
+// Parse reads a value of the limit as people write it, such as 10MB, or as lists print it, such as 10 MB/s, 20 % or 5/s.
 func (l Limit) Parse(value string) (float64, error) {
+	unit := "/s"
+	if l.Key == "request_percentage" {
+		unit = "%"
+	}
+	amount := strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(value), unit))
+
 	if strings.HasSuffix(l.Key, "_byte_rate") {
-		n, err := humanize.ParseSize(strings.TrimSuffix(value, "/s"))
+		n, err := humanize.ParseSize(amount)
 		return float64(n), err
 	}
-	n, err := strconv.ParseFloat(strings.TrimSuffix(value, "%"), 64)
+
+	n, err := strconv.ParseFloat(amount, 64)
 	if err != nil {
 		return 0, fmt.Errorf("%q is not a number", value)
 	}
@@ -102,7 +109,7 @@ func CheckNames(e kadm.ClientQuotaEntity) error {
 		switch {
 		case client.Deref(part.Name) == "":
 		case part.Type == "user":
-			err = auth.CheckUser(*part.Name)
+			err = auth.CheckOneUser(*part.Name)
 		default:
 			err = auth.CheckName(part.Type, *part.Name)
 		}

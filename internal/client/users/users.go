@@ -66,7 +66,7 @@ func (list Users) Find(name string) (User, *failure.Error) {
 
 // CheckNew refuses a name that was meant to be another, or that is taken. The protocol would overwrite that user's password.
 func (list Users) CheckNew(name string) error {
-	if err := auth.CheckUser(name); err != nil {
+	if err := auth.CheckOneUser(name); err != nil {
 		return failure.Invalid("%v", err)
 	}
 	if list.index(name) < 0 {

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -47,6 +48,15 @@ func CheckUser(name string) error {
 	}
 
 	return nil
+}
+
+// CheckOneUser is like CheckUser, and also refuses *, which stands for everybody in ACLs and for nobody elsewhere.
+func CheckOneUser(name string) error {
+	if name == "*" {
+		return errors.New("* stands for all users only in an ACL; name one user")
+	}
+
+	return CheckUser(name)
 }
 
 // CheckPrincipal refuses a principal such as User:alice if it was meant to be another.
