@@ -79,11 +79,12 @@ func actions() map[string]condition {
 		"/sql/queries/control": topic(auth.Write),
 		"/stop/accept":         on(loss.TopicName, topic(auth.Write)),
 
-		"/node/drain":      allOf(cluster(auth.Alter), cluster(auth.AlterConfigs)),
-		"/node/undrain":    cluster(auth.AlterConfigs),
-		"/moves/cancel":    cluster(auth.Alter),
-		"/balancer/pause":  cluster(auth.AlterConfigs),
-		"/balancer/resume": cluster(auth.AlterConfigs),
+		"/node/drain":       allOf(cluster(auth.Alter), cluster(auth.AlterConfigs)),
+		"/node/undrain":     cluster(auth.AlterConfigs),
+		"/moves/cancel":     cluster(auth.Alter),
+		"/moves/unthrottle": cluster(auth.AlterConfigs),
+		"/balancer/pause":   cluster(auth.AlterConfigs),
+		"/balancer/resume":  cluster(auth.AlterConfigs),
 
 		"/users/create":   cluster(auth.Alter),
 		"/users/password": cluster(auth.Alter),

@@ -60,6 +60,7 @@ var actionRights = []struct{ path, target, rights, body string }{
 	{"/node/drain", "", "alter cluster, alter-configs cluster", ""},
 	{"/node/undrain", "", "alter-configs cluster", `{"id":1}`},
 	{"/moves/cancel", "", "alter cluster", ""},
+	{"/moves/unthrottle", "", "alter-configs cluster", ""},
 	{"/balancer/pause", "", "alter-configs cluster", "{}"},
 	{"/balancer/resume", "", "alter-configs cluster", "{}"},
 	{"/users/create", "", "alter cluster", `{"user":"u","password":"a long password"}`},

@@ -19,8 +19,12 @@ type backupsPage struct {
 	AgeSeconds       *float64 `json:"age_seconds"`
 	IntervalSeconds  float64  `json:"interval_seconds"`
 	RetentionSeconds float64  `json:"retention_seconds"`
-	// LeftOut are the topics whose records the newest point lacks on purpose.
-	LeftOut []string `json:"left_out"`
+	// Listed says that the store has answered. Otherwise it is unknown which points there are.
+	Listed bool `json:"listed"`
+	// LeftOutCount is how many topics' records the newest point lacks on purpose, or nil if no point is known. LeftOut names
+	// them if the store has answered.
+	LeftOutCount *int     `json:"left_out_count"`
+	LeftOut      []string `json:"left_out"`
 }
 
 func describeBackups(q *request) (any, error) {
@@ -39,11 +43,13 @@ func describeBackups(q *request) (any, error) {
 	}
 	if status.Newest != nil {
 		page.AgeSeconds = new(max(0, now.Sub(status.Newest.TakenAt).Seconds()))
+		page.LeftOutCount = &status.Newest.LeftOut
 	}
 
 	// The page matters most while the store fails, so it shows the check without the list.
 	var notes []string
 	listing, err := backups.List(q.ctx, q.client, "")
+	page.Listed = err == nil
 	if err != nil {
 		notes = append(notes, err.Error())
 		listing = new(backups.Listing)
@@ -53,6 +59,7 @@ func describeBackups(q *request) (any, error) {
 	}
 
 	if newest := listing.Newest(); newest != nil {
+		page.LeftOutCount = new(newest.LeftOut)
 		for _, t := range newest.LeftOutTopics {
 			page.LeftOut = append(page.LeftOut, t.Name)
 		}

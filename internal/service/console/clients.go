@@ -35,6 +35,7 @@ type connection struct {
 	Produces    []string `json:"topics_produced"`
 	Fetches     []string `json:"topics_fetched"`
 	Groups      []string `json:"groups"`
+	Throttled   bool     `json:"throttled"`
 }
 
 // listClients asks the admin listeners, which may need no login. Only a user who may read the brokers' configuration learns
@@ -64,8 +65,8 @@ func listClients(q *request) (any, error) {
 	}
 
 	all = slices.DeleteFunc(all, func(c connection) bool {
-		return !q.matches(slices.Concat([]string{c.ClientID, c.Address, c.Principal, c.Library}, c.Produces, c.Fetches,
-			c.Groups)...)
+		names := []string{c.ClientID, c.Address, c.Principal, c.Library + " " + c.Version}
+		return q.query.Has("throttled") && !c.Throttled || !q.matches(slices.Concat(names, c.Produces, c.Fetches, c.Groups)...)
 	})
 	sortConnections(all, q.query.Get("sort"))
 	page, err := paginate(q, all)

@@ -18,8 +18,10 @@ type mirrorSummary struct {
 	Reason string `json:"reason"`
 	Source string `json:"source"`
 	mirrors.Lag
-	Topics   int `json:"topics"`
-	Problems int `json:"problems"`
+	// SilentSeconds is the age of the service's last report if the next one is late, or 0.
+	SilentSeconds float64 `json:"silent_seconds"`
+	Topics        int     `json:"topics"`
+	Problems      int     `json:"problems"`
 	// Failover is nil if no topic is left to fail over.
 	Failover *mirrors.Verdict `json:"failover"`
 }
@@ -29,6 +31,8 @@ type mirrorPage struct {
 	*mirrors.Description
 	// Total counts the topics that match the filter.
 	Total int `json:"total"`
+	// SilentSeconds is as in a mirrorSummary.
+	SilentSeconds float64 `json:"silent_seconds"`
 }
 
 func listMirrors(q *request) (any, error) {
@@ -41,20 +45,21 @@ func listMirrors(q *request) (any, error) {
 	}
 
 	all = slices.DeleteFunc(all, func(d *mirrors.Description) bool { return !q.matches(d.Name, d.Source) })
-	page, err := paginate(q, client.Map(all, summarizeMirror))
+	page, err := paginate(q, client.Map(all, q.summarizeMirror))
 	return list{page, len(all)}, err
 }
 
-func summarizeMirror(d *mirrors.Description) mirrorSummary {
+func (q *request) summarizeMirror(d *mirrors.Description) mirrorSummary {
 	return mirrorSummary{
-		Name:     d.Name,
-		State:    d.State,
-		Reason:   d.Reason,
-		Source:   d.Source,
-		Lag:      d.Lag,
-		Topics:   len(d.Topics),
-		Problems: len(d.Problems()),
-		Failover: d.Failover,
+		Name:          d.Name,
+		State:         d.State,
+		Reason:        d.Reason,
+		Source:        d.Source,
+		Lag:           d.Lag,
+		SilentSeconds: d.Silence(q.client.Now()).Seconds(),
+		Topics:        len(d.Topics),
+		Problems:      len(d.Problems()),
+		Failover:      d.Failover,
 	}
 }
 
@@ -68,8 +73,9 @@ func describeMirror(q *request) (any, error) {
 		return nil, err
 	}
 
+	silent := d.Silence(q.client.Now()).Seconds()
 	if topic := q.query.Get("topic"); topic != "" {
-		return mirrorPage{d, 1}, d.Narrow([]string{topic})
+		return mirrorPage{d, 1, silent}, d.Narrow([]string{topic})
 	}
 
 	matching := slices.DeleteFunc(d.Topics, func(t mirrors.TopicDescription) bool { return !q.matches(t.Name) })
@@ -77,5 +83,5 @@ func describeMirror(q *request) (any, error) {
 	for i := range d.Topics {
 		d.Topics[i].Partitions = nil
 	}
-	return mirrorPage{d, len(matching)}, err
+	return mirrorPage{d, len(matching), silent}, err
 }

@@ -27,6 +27,8 @@ func nodeRoutes() []route {
 		{"POST /node/undrain", changes, undrainNode},
 		{"GET /moves", reads, listMoves},
 		{"POST /moves/cancel", changes, cancelMoves},
+		{"GET /moves/limits", reads, listLimits},
+		{"POST /moves/unthrottle", changes, removeLimits},
 	}
 }
 
@@ -39,26 +41,39 @@ func nodeID(q *request) (int32, error) {
 	return int32(id), nil
 }
 
+// describeWithMoves describes the cluster so that the replicas that moves are adding do not count as out of sync.
+func describeWithMoves(q *request) (*health.Cluster, error) {
+	cluster, err := health.Describe(q.ctx, q.client, true)
+	if err != nil {
+		return nil, err
+	}
+
+	cluster.AskMoves(q.ctx, q.client)
+	return cluster, nil
+}
+
 func listNodes(q *request) (any, error) {
 	type row struct {
 		health.Node
 		Dirs     []nodes.LogDir `json:"log_dirs"`
 		Cordoned bool           `json:"cordoned"`
 	}
-	cluster, err := health.Describe(q.ctx, q.client, true)
+	cluster, err := describeWithMoves(q)
 	if err != nil {
 		return nil, err
 	}
-	dirs, cordoned := health.LogDirs(q.ctx, q.client), closedNodes(q, cluster.Answering())
+
+	dirs := health.LogDirs(q.ctx, q.client)
+	cordoned, notes := closedNodes(q, cluster.Answering())
 	rows := []row{}
 	for _, n := range cluster.Nodes(dirs) {
 		rows = append(rows, row{n, nodes.LogDirs(dirs[n.ID]), cordoned[n.ID]})
 	}
-	return list{rows, len(rows)}, nil
+	return partialList{list{rows, len(rows)}, notes}, nil
 }
 
 func listPlacement(q *request) (any, error) {
-	cluster, err := health.Describe(q.ctx, q.client, true)
+	cluster, err := describeWithMoves(q)
 	if err != nil {
 		return nil, err
 	}
@@ -97,14 +112,25 @@ func describeNode(q *request) (any, error) {
 		nodes.Details
 		Cordoned   bool   `json:"cordoned"`
 		Unanswered string `json:"unanswered"`
+		// Leaderless counts its partitions that have no leader.
+		Leaderless int `json:"leaderless_partitions"`
 	}{Details: found[0]}
+
+	var active []int32
 	if err := found[0].Unanswered; err != nil {
 		page.Unanswered = health.ErrorText(err)
-	} else if page.Fenced {
-		page.Cordoned = closedNodes(q, nil)[id]
-	} else {
-		page.Cordoned = closedNodes(q, []int32{id})[id]
+	} else if !page.Fenced {
+		active = []int32{id}
 	}
+	cordoned, notes := closedNodes(q, active)
+	page.Cordoned = cordoned[id]
+	page.Notes = notes // the others are about the configuration, which has its own request
+
+	cluster.Topics.EachPartition(func(p kadm.PartitionDetail) {
+		if p.Leader < 0 && slices.Contains(p.Replicas, id) {
+			page.Leaderless++
+		}
+	})
 	return page, nil
 }
 
@@ -113,10 +139,11 @@ func listNodePartitions(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	cluster, err := health.Describe(q.ctx, q.client, true)
+	cluster, err := describeWithMoves(q)
 	if err != nil {
 		return nil, err
 	}
+
 	var all []reassign.Partition
 	problems := q.query.Has("problems")
 	for _, t := range cluster.Topics.Sorted() {
@@ -127,7 +154,12 @@ func listNodePartitions(q *request) (any, error) {
 			if !slices.Contains(p.Replicas, id) {
 				continue
 			}
-			if row := reassign.NewPartition(p); !problems || row.State != reassign.StateOK {
+
+			row := reassign.NewPartition(p)
+			if row.State == reassign.StateOutOfSync && len(cluster.Lagging(p)) == 0 {
+				row.State = reassign.StateMoving
+			}
+			if !problems || row.State != reassign.StateOK {
 				all = append(all, row)
 			}
 		}

@@ -18,6 +18,9 @@ func TestARefusedDrainLeavesTheNodeOpen(t *testing.T) {
 		{describeNode, "id=1", "", `"cordoned":false`},
 		{listNodePartitions, "id=1&offset=1", "", `"partition":1,"leader":1,"replicas":[1],"isr":[1],"state":"ok"}],"total":2`},
 		{listNodeConfig, "id=2", "", "error: could not read the configuration of node 2"},
-		{cancelMoves, "", `{"all":true}`, `"total":0`},
+		{cancelMoves, "", `{"all":true,"moves":[{"topic":"orders","partition":0,"to":[1]}]}`, "nothing was canceled"},
+		{cancelMoves, "", `{"all":true}`, "nothing was canceled"},
+		{listLimits, "", "", `"items":[]`},
+		{removeLimits, "", `{"seen":"another"}`, "has changed since it was shown"},
 	})
 }

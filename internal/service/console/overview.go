@@ -11,6 +11,7 @@ func overviewRoutes() []route {
 	return []route{
 		{"GET /health", reads, checkHealth},
 		{"GET /health/groups", reads, checkGroups},
+		{"GET /usable", reads, listUsableTopics},
 		{"GET /sample", reads, func(q *request) (any, error) { return takeSample(q.ctx, q.client) }},
 		{"GET /history", reads, func(q *request) (any, error) { return q.session.history.all(), nil }},
 	}

@@ -21,6 +21,7 @@ func pages() map[string]condition {
 	describe, configs := cluster(auth.Describe), cluster(auth.DescribeConfigs)
 
 	return map[string]condition{
+		"overview/cluster": describe,
 		"topics/deleted":   describe,
 		"connectors":       mayListConnectors,
 		"nodes/moves":      describe,

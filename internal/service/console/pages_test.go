@@ -99,13 +99,13 @@ func (g *guarded) refusals() []string {
 // pageRequests has what each page and each tab of a topic asks for without the user's doing.
 var pageRequests = map[string][]string{
 	"": {
-		"/health", "/health/groups", "/sample", "/history", "/topics?limit=1000&internal=true", "/topics?sort=bytes",
+		"/health", "/health/groups", "/usable", "/sample", "/history", "/topics?limit=1000&internal=true", "/topics?sort=bytes",
 		"/groups", "/queues", "/transactions", "/transactions/hanging", "/applications", "/nodes",
 		"/nodes/placement", "/node?id=1", "/node/partitions?id=1", "/topic?name=orders.1", "/topic?name=orders.latest",
 		"/topic/groups?name=orders.1", "/topic/jobs?name=orders.1", "/topic/redrive?name=orders.1",
 		"/topic/impact?name=orders.1&delete", "/allowed?action=/group/redrive&name=billing",
 	},
-	"nodes/moves": {"/moves"}, "nodes/balancer": {"/balancer"}, "nodes/config": {"/node/config?id=1"},
+	"nodes/moves": {"/moves"}, "nodes/balancer": {"/balancer"}, "nodes/config": {"/node/config?id=1", "/moves/limits"},
 	"topics/deleted": {"/topics/deleted"},
 	"tiers":          {"/tiers"}, "backups": {"/backups"}, "mirrors": {"/mirrors"}, "teams": {"/teams"},
 	"security/users": {"/users"}, "security/acls": {"/acls"}, "security/quotas": {"/quotas"},

@@ -1,7 +1,17 @@
 package console
 
 import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/quotas"
 	"github.com/klamm/klamm/internal/client/users"
 )
 
@@ -9,6 +19,8 @@ func securityRoutes() []route {
 	return []route{
 		{"GET /users", reads, listUsers},
 		{"GET /user", reads, describeUser},
+		{"GET /user/name", reads, describeUserName},
+		{"GET /user/deletion", reads, previewUserDeletion},
 		{"POST /users/create", changes, createUser},
 		{"POST /users/password", changes, changePassword},
 		{"POST /users/delete", changes, deleteUser},
@@ -18,6 +30,7 @@ func securityRoutes() []route {
 		{"POST /acls/grant", changes, grantACLs},
 		{"POST /acls/revoke", changes, revokeACL},
 		{"GET /quotas", reads, listQuotas},
+		{"GET /quota", reads, describeQuota},
 		{"POST /quotas/set", changes, setQuota},
 		{"POST /quotas/clear", changes, clearQuota},
 	}
@@ -38,8 +51,8 @@ func listUsers(q *request) (any, error) {
 	}
 	var all []userRow
 	for _, u := range found {
-		if q.matches(u.Name) {
-			all = append(all, newUserRow(u))
+		if row := newUserRow(u); q.matches(row.Name) || strings.TrimSpace(q.query.Get("filter")) == row.Principal {
+			all = append(all, row)
 		}
 	}
 	page, err := paginate(q, all)
@@ -61,6 +74,27 @@ func findUser(q *request, name string) (users.User, error) {
 func describeUser(q *request) (any, error) {
 	u, err := findUser(q, q.query.Get("name"))
 	return newUserRow(u), err
+}
+
+// describeUserName tells a form whether a name that was typed is a user's, and whether ACLs name it already.
+func describeUserName(q *request) (any, error) {
+	name := q.query.Get("name")
+	all, err := users.List(q.ctx, q.client)
+	if err != nil {
+		return nil, err
+	}
+
+	f := acls.Any()
+	f.Principal = new("User:" + name)
+	entries, err := acls.Find(q.ctx, q.client, f)
+	if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
+		return nil, aclFailure(err, "could not list the ACLs")
+	}
+
+	return struct {
+		HasPassword bool `json:"has_password"`
+		ACLs        int  `json:"acls"`
+	}{slices.Contains(all.Names(), name), len(entries)}, nil
 }
 
 func decodeCredentials(q *request) (name, password string, err error) {
@@ -105,22 +139,44 @@ func changePassword(q *request) (any, error) {
 	return nil, nil
 }
 
+// planUserDeletion also returns the version of what goes with the user.
+func planUserDeletion(q *request, name string) (d users.Deletion, version string, err error) {
+	u, err := findUser(q, name)
+	if err != nil {
+		return d, "", err
+	}
+
+	d, err = users.PlanDeletion(q.ctx, q.client, u)
+	entities := client.Map(d.Quotas, func(c quotas.Change) string { return humanize.QuotaEntity(c.Entity) })
+	slices.Sort(entities)
+	return d, versionOf(d.User, d.ACLs, entities), err
+}
+
+func previewUserDeletion(q *request) (any, error) {
+	d, version, err := planUserDeletion(q, q.query.Get("name"))
+	return struct {
+		Extent  string `json:"extent"`
+		Version string `json:"version"`
+	}{d.Extent("the password"), version}, err
+}
+
 func deleteUser(q *request) (any, error) {
-	var body struct{ User string }
+	var body struct{ User, Seen string }
 	if err := q.decode(&body); err != nil {
 		return nil, err
 	}
-	u, err := findUser(q, body.User)
+
+	deletion, version, err := planUserDeletion(q, body.User)
 	if err != nil {
 		return nil, err
 	}
-	deletion, err := users.PlanDeletion(q.ctx, q.client, u)
-	if err != nil {
+	if err := checkSeen("user "+body.User, body.Seen, version); err != nil {
 		return nil, err
 	}
 	if err := deletion.Delete(q.ctx, q.client); err != nil {
 		return nil, err
 	}
-	q.console.sessions.endUser(u.Name)
+
+	q.console.sessions.endUser(body.User)
 	return nil, nil
 }

@@ -67,3 +67,29 @@ func TestIncompleteUsersACLsAndQuotasAreRefused(t *testing.T) {
 		{listQuotas, "", "", `"request_percentage":1.7976931348623157e+308`},
 	})
 }
+
+func TestNamesThatWouldMatchNobodyAreRefused(t *testing.T) {
+	const limits = `,"limits":{"produce":"1MB"}}`
+	checkCalls(t, testcluster.Start(t, 1), []handlerCall{
+		{createUser, "", `{"user":"bob ","password":"x"}`, "has a space at one end"},
+		{createUser, "", `{"user":"   ","password":"x"}`, "is empty"},
+		{createUser, "", `{"user":"*","password":"x"}`, "name one user"},
+		{createUser, "", `{"user":"User:carol","password":"x"}`, "write carol"},
+		{setQuota, "", `{"entity":{"user":"User:dave"}` + limits, "write dave"},
+		{setQuota, "", `{"entity":{"user":"*"}` + limits, "name one user"},
+		{grantACLs, "", `{"principal":"zoë","operations":["read"],"resources":["topic:orders, payroll"]}`, "has a space"},
+		{grantACLs, "", `{"principal":"user:zoë","operations":["read"],"resources":["topic:orders"]}`, "write User:zoë"},
+		{describeUserName, "name=bob", "", `{"has_password":false,"acls":0}`},
+	})
+}
+
+func TestAQuotaTakesPrintedLimitsAndIsNotOverwrittenUnseen(t *testing.T) {
+	const printed = `"limits":{"produce":"100 kB/s","request-time":"50 %","partitions":"5 /s"}}`
+	checkCalls(t, testcluster.Start(t, 1), []handlerCall{
+		{setQuota, "", `{"entity":{"user":"bob","client-id":"shop"},` + printed, "{}"},
+		{setQuota, "", `{"entity":{"user":"bob"},` + printed, "{}"},
+		{listQuotas, "filter=User:bob", "", `"producer_byte_rate":100000,"consumer_byte_rate":null,"request_percentage":50,`},
+		{setQuota, "", `{"entity":{"user":"bob"},"limits":{"produce":"1MB"}}`, "has changed since it was shown"},
+		{clearQuota, "", `{"entity":{"user":"bob"},"keys":["producer_byte_rate"],"seen":"old"}`, "has changed since it was shown"},
+	})
+}

@@ -22,6 +22,8 @@ test('a user with few rights sees and does no more than the ACLs allow', async (
   expect(await context.cookies()).toMatchObject([{ httpOnly: true, secure: true, sameSite: 'Strict' }]);
   await page.getByRole('link', { name: 'Overview' }).click();
   await expect(page.getByText('2 topics · 2 partitions · 0 groups')).toBeVisible();
+  await expect(page.getByRole('table', { name: 'Topics' }).locator('tbody tr')).toHaveText(['ordersRead', 'auditOnly describe']);
+  await expect(page.getByLabel('Health').locator('> :not(details)')).toHaveText([/^You may not see the cluster's health/]);
   await inspect(page, 'overview-few-rights');
   const sections = page.getByLabel('Sections');
   await expect(sections.getByRole('link', { name: 'Nodes' })).toBeVisible();

@@ -254,6 +254,7 @@ const ofSecurity: Use[] = [
 
 const balancer = fields('cluster balancer', 'paused');
 const isDrained = output('klamm kafka-configs --describe --entity-type brokers --entity-name 3 | grep -c cordoned || true');
+const isThrottled = output('klamm kafka-configs --describe --entity-type brokers --entity-name 3 | grep -c throttled || true');
 
 const ofNodes: Use[] = [
   { source: 'nodes/Balancer', path: '/nodes/balancer', button: 'Pause the balancer', state: balancer },
@@ -273,6 +274,12 @@ const ofNodes: Use[] = [
       klamm.run(['produce', 'orders'], Array.from({ length: 1000 }, () => `${randomBytes(7500).toString('base64')}\n`).join(''));
       klamm.run(['partition', 'move', 'orders:0', '--to', '1,2,3', '--throttle', '1kB']);
     },
+    state: (klamm) => fields('partition list orders:0', 'replicas')(klamm).flat(2).sort(),
+  },
+  { source: 'nodes/Limits', path: '/nodes/moves', button: 'Remove the limit', state: isThrottled },
+  {
+    source: 'nodes/Moves', path: '/nodes/moves', button: 'Cancel all moves',
+    arrange: output('klamm partition move orders:0 --to 1,2,3 --throttle 1kB'),
     state: (klamm) => fields('partition list orders:0', 'replicas')(klamm).flat(2).sort(),
   },
   { source: 'nodes/Balancer', path: '/nodes/balancer', button: 'Resume the balancer', state: balancer },

@@ -110,6 +110,12 @@ test('only a valid login at the provider begins a session, which follows its gro
     expect(provider.tokens.filter((token) => kept.includes(token))).toEqual([]);
   });
 
+  await test.step('the first page shows what the groups allow', async () => {
+    await page.getByRole('link', { name: 'Overview' }).click();
+    await expect(page.getByRole('table', { name: 'Topics' }).locator('tbody tr')).toHaveText(['payments.ordersRead and write']);
+    await expect(page.getByLabel('Health').locator('> :not(details)')).toHaveText([/^You may not see the cluster's health/]);
+  });
+
   await test.step('a removed group takes its rights along', async () => {
     provider.accounts.set('ann', ['support']);
     await expect.poll(() => isAllowed(page, klamm, '/records/produce', 'payments.orders')).toBe(false);

@@ -77,7 +77,7 @@ test('a dead node, an offline partition, a failed connector and a stalled query 
     await page.goto(klamm.url);
     const problems = ['broker 1 is down', 'no leader: single/1', 'connector has failed: broken', /query \S*COPY.* stuck/i];
     for (const text of problems) await expect(health).toContainText(text);
-    await expect(health.getByRole('list', { name: 'Effects' })).toContainText(/no leader: single.*out of sync: COPY.*silent/s);
+    await expect(health.getByRole('list', { name: 'Effects' })).toContainText(/^Offline.*no leader: single.*silent.*out of sync: COPY/s);
     await expect(page.getByText('3 nodes · 1 down')).toBeVisible();
     await inspect(page, 'overview-degraded');
     await health.getByRole('link', { name: 'Show the topics' }).first().click();

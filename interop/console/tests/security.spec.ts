@@ -1,16 +1,5 @@
-import type { Page } from '@playwright/test';
-import { expect, inspect, logIn, markup, shownCommand, test } from '../fixtures';
-import type { Klamm } from '../klamm';
-
-const password = 'correct horse';
-
-/** Starts a cluster with logins and ACLs, and logs in as a user who may manage them. */
-async function logInAsOperator(page: Page, klamm: Klamm): Promise<void> {
-  await klamm.dev('--secure', '--override=super.users=User:admin;User:operator');
-  klamm.run(['user', 'add', 'operator', '--password', `cmd:echo ${password}`]);
-  await page.goto(`${klamm.url}/security`);
-  await logIn(page, 'operator', password);
-}
+import { expect, freePort, inspect, logIn, markup, shownCommand, test } from '../fixtures';
+import { logInAsOperator, noise, operatorPassword } from '../operations';
 
 test('a user is created, and loses the login when deleted', {
   tag: '@long',
@@ -51,12 +40,15 @@ test('a user is created, and loses the login when deleted', {
   await dialog.getByRole('button', { name: 'Delete' }).click();
   await expect(page.getByRole('table', { name: 'Users' })).not.toContainText(markup);
   await other.reload();
-  await expect(other.getByRole('button', { name: 'Log in' })).toBeVisible();
+  await logIn(other, markup, 'other horse');
+  await expect(other.getByRole('alert')).toContainText('did not accept');
   await other.context().close();
 
   await page.getByRole('button', { name: 'Change password of operator' }).click();
   for (const label of ['Password', 'Repeat it']) await dialog.getByLabel(label, { exact: true }).fill('new horse');
   await dialog.getByRole('button', { name: 'Change password' }).click();
+  await logIn(page, 'operator', operatorPassword);
+  await expect(page.getByRole('alert').filter({ hasText: 'did not accept' })).toBeVisible();
   await logIn(page, 'operator', 'new horse');
   await expect(page.getByRole('table', { name: 'Users' })).toBeVisible();
 });
@@ -146,6 +138,22 @@ test('quotas are set and removed, also without an authorizer', { tag: '@long' },
   await dialog.getByLabel('Request time').uncheck();
   expect(klamm.shell(`${await shownCommand(dialog)} --dry-run 2>&1`)).toContain('would remove producer_byte_rate of');
   await dialog.getByRole('button', { name: 'Remove', exact: true }).click();
+  await expect(page.getByText(/Removed produce 10 MiB.s from the quota .* which keeps request time 20 %/)).toBeVisible();
   await expect(row).not.toContainText('10 MiB/s');
   expect(klamm.json(['quota', 'list', '--user-default'])).toMatchObject([{ client_id: markup, producer_byte_rate: null, request_percentage: 20 }]);
+});
+
+test('a throttled client is named beside the quotas and among the clients', { tag: '@long' }, async ({ page, idle: klamm }) => {
+  await klamm.dev(`--override=admin.listener=localhost:${await freePort()}`);
+  klamm.run(['quota', 'set', '--client-id', 'greedy', '--produce', '1kB']);
+  await page.goto(`${klamm.url}/security/quotas`);
+  const throttled = page.getByRole('region', { name: 'Throttled clients' });
+  await expect(throttled).toContainText('No client is throttled');
+
+  klamm.background(['produce', 'orders', '-X', 'client.id=greedy']).stdin?.on('error', () => undefined).write(noise(100));
+  await expect(throttled).toContainText('greedy');
+  await inspect(page, 'security-throttled');
+  await throttled.getByRole('link').click();
+  await expect(page.getByRole('table', { name: 'Clients' }).locator('tbody tr')).toHaveText([/greedy.*Throttled by a quota/]);
+  expect(klamm.run(['client', 'list', '--client-id', 'greedy'])).toContain('THROTTLED');
 });

@@ -1,12 +1,13 @@
 import { Fragment, type ReactNode } from 'react';
 import { useGet, type Int64, type List } from '../../lib/api';
 import { bytes, plural, rate, unknown } from '../../lib/format';
-import { Link, href } from '../../lib/router';
+import { Link, href, setParams, useParam } from '../../lib/router';
 import { Command } from '../../ui/Command';
+import { Checkbox } from '../../ui/Field';
 import { Page } from '../../ui/Page';
 import { Empty, Loaded, Notes } from '../../ui/States';
 import { Filter, Pager, Table, useListParams, type Column } from '../../ui/Table';
-import { Amount, Text } from '../../ui/Text';
+import { Amount, Status, Text } from '../../ui/Text';
 
 interface Connection {
   node_id: number;
@@ -22,6 +23,7 @@ interface Connection {
   topics_produced: string[] | null;
   topics_fetched: string[] | null;
   groups: string[] | null;
+  throttled: boolean;
 }
 
 const maxNames = 3;
@@ -43,6 +45,7 @@ function Names({ verb, section, names }: { verb: string; section: string; names:
 function Work({ of }: { of: Connection }): ReactNode {
   return (
     <div className="linked">
+      {of.throttled && <div><Status tone="warning">Throttled by a quota</Status></div>}
       <Names verb="writes" section="topics" names={of.topics_produced} />
       <Names verb="reads" section="topics" names={of.topics_fetched} />
       <Names verb="in group" section="groups" names={of.groups} />
@@ -75,13 +78,17 @@ const columns: Column<Connection>[] = [
 
 /** The connections to the brokers, and what each is doing. */
 export default function Clients(): ReactNode {
-  const clients = useGet<List<Connection>>('/clients', useListParams(), { every: 5000, keep: true });
+  const throttled = useParam('throttled') !== '';
+  const clients = useGet<List<Connection>>('/clients', { ...useListParams(), throttled }, { every: 5000, keep: true });
   return (
     <Page title="Clients" facts={clients.data && plural(clients.data.total, 'connection')}>
       <Loaded query={clients}>
         {({ items, total, notes }) => (
           <>
-            <div className="row"><Filter label="Filter by client, user, topic or group" /></div>
+            <div className="row">
+              <Filter label="Filter by client, user, topic or group" />
+              <Checkbox label="Only throttled" checked={throttled} onChange={(on) => setParams({ throttled: on, page: '' })} />
+            </div>
             <Notes notes={notes} />
             {total === 0 ? <Empty title="No connection matches" /> : (
               <Table label="Clients" columns={columns} rows={items} rowKey={(c) => `${c.node_id} ${c.connection}`} />

@@ -6,10 +6,10 @@ import { Link, href } from '../../lib/router';
 import { oneLine, sentence } from '../../lib/text';
 import { Command } from '../../ui/Command';
 import { Page, Section } from '../../ui/Page';
-import { Empty, Loaded, Remedy } from '../../ui/States';
+import { Empty, Loaded, Notes, Remedy } from '../../ui/States';
 import { Filter, Pager, Table, useListParams, type Column } from '../../ui/Table';
 import { Amount, Status, Text, type Tone } from '../../ui/Text';
-import { progressColumns, type Progress, type Verdict } from './mirror';
+import { isDoubtful, progressColumns, type Progress, type Verdict } from './mirror';
 
 interface Partition extends Progress {
   partition: number;
@@ -114,6 +114,11 @@ function NoteSection({ title, notes }: { title: string; notes: Note[] }): ReactN
   );
 }
 
+/** Gives the parts of a mirror the age of the report that they come from. */
+function asOf<T extends Progress>({ silent_seconds }: Mirror, rows: T[]): T[] {
+  return rows.map((row) => Object.assign({}, row, { silent_seconds }));
+}
+
 function Topics({ mirror }: { mirror: Mirror }): ReactNode {
   const columns: Column<Topic>[] = [
     { title: 'Topic', cell: (topic) => <Link to={href(['mirrors', mirror.name, topic.name])}><Text value={topic.name} /></Link> },
@@ -122,18 +127,18 @@ function Topics({ mirror }: { mirror: Mirror }): ReactNode {
   return (
     <Section title="Topics" actions={<Filter label="Filter topics" />}>
       {mirror.total === 0 ? <Empty title="No topics" /> : (
-        <Table label="Topics" columns={columns} rows={mirror.topics} rowKey={(topic) => topic.name} />
+        <Table label="Topics" columns={columns} rows={asOf(mirror, mirror.topics)} rowKey={(topic) => topic.name} />
       )}
       <Pager total={mirror.total} />
     </Section>
   );
 }
 
-function Partitions({ topic }: { topic: Topic }): ReactNode {
+function Partitions({ mirror, topic }: { mirror: Mirror; topic: Topic }): ReactNode {
   return (
     <>
       <Section title="Partitions">
-        <Table label="Partitions" columns={partitionColumns} rows={topic.partitions ?? []} rowKey={(p) => p.partition} />
+        <Table label="Partitions" columns={partitionColumns} rows={asOf(mirror, topic.partitions ?? [])} rowKey={(p) => p.partition} />
       </Section>
       {topic.aborted.length > 0 && (
         <Section title="Transactions that the failover has aborted">
@@ -145,11 +150,15 @@ function Partitions({ topic }: { topic: Topic }): ReactNode {
   );
 }
 
+function factsOf(mirror: Mirror, shown: Progress | undefined): string {
+  const source = `from ${oneLine(mirror.source)}`;
+  return !shown || isDoubtful(mirror) ? source : `${shown.state} · ${source} · lag ${count(shown.lag)}`;
+}
+
 /** A mirror with its topics, or one of its topics with its partitions. */
 export function MirrorPage({ name, topic }: { name: string; topic: string | undefined }): ReactNode {
   const query = useGet<Mirror>('/mirror', { ...useListParams(), name, topic }, { every: 3000, keep: true });
-  const shown = topic === undefined ? query.data : query.data?.topics[0];
-  const facts = shown && query.data && `${shown.state} · from ${oneLine(query.data.source)} · lag ${count(shown.lag)}`;
+  const facts = query.data && factsOf(query.data, topic === undefined ? query.data : query.data.topics[0]);
   const back = topic !== undefined && <Link to={href(['mirrors', name])}>All topics of the mirror</Link>;
 
   return (
@@ -157,13 +166,15 @@ export function MirrorPage({ name, topic }: { name: string; topic: string | unde
       <Loaded query={query}>
         {(mirror) => (
           <>
+            {isDoubtful(mirror) && <Notes notes={[`this page is as of ${duration(mirror.silent_seconds)} ago`]} />}
             <NoteSection title="Problems" notes={mirror.notes.filter((note) => note.problem)} />
             {mirror.failover && (
               <Section title="Failover">
                 <p><Status tone={mirror.failover.at_risk ? 'warning' : 'muted'}>{sentence(mirror.failover.summary)}</Status></p>
               </Section>
             )}
-            {topic === undefined ? <Topics mirror={mirror} /> : mirror.topics[0] && <Partitions topic={mirror.topics[0]} />}
+            {topic === undefined && <Topics mirror={mirror} />}
+            {topic !== undefined && mirror.topics[0] && <Partitions mirror={mirror} topic={mirror.topics[0]} />}
             {mirror.groups.length > 0 && (
               <Section title="Groups">
                 <Table label="Groups" columns={groupColumns} rows={mirror.groups} rowKey={(g) => `${g.type} ${g.name}`} />

@@ -1,6 +1,6 @@
 import type { ReactNode } from 'react';
 import { useGet, type List } from '../../lib/api';
-import { count, plural } from '../../lib/format';
+import { count, plural, unknown } from '../../lib/format';
 import { Link, href } from '../../lib/router';
 import type { PageProps } from '../../shell/sections';
 import { Command } from '../../ui/Command';
@@ -9,7 +9,7 @@ import { Empty, Loaded } from '../../ui/States';
 import { Pager, Table, useListParams, type Column } from '../../ui/Table';
 import { Status, Text } from '../../ui/Text';
 import { MirrorPage } from './MirrorPage';
-import { progressColumns, type Progress, type Verdict } from './mirror';
+import { isDoubtful, progressColumns, type Progress, type Verdict } from './mirror';
 
 interface Summary extends Progress {
   name: string;
@@ -19,14 +19,25 @@ interface Summary extends Progress {
   failover: Verdict | null;
 }
 
+function Problems({ mirror }: { mirror: Summary }): ReactNode {
+  if (mirror.problems > 0) return <Status tone="error">{count(mirror.problems)}</Status>;
+  return isDoubtful(mirror) ? unknown : 'None';
+}
+
+function Risk({ mirror }: { mirror: Summary }): ReactNode {
+  if (!mirror.failover) return null;
+  if (mirror.failover.at_risk) return <Status tone="warning">At risk</Status>;
+  return mirror.silent_seconds ? unknown : 'No warning';
+}
+
 const columns: Column<Summary>[] = [
   { title: 'Mirror', cell: (mirror) => <Link to={href(['mirrors', mirror.name])}><Text value={mirror.name} /></Link> },
-  { title: 'Source', cell: (mirror) => <Text value={mirror.source} /> },
+  { title: 'Source', kind: 'text', cell: (mirror) => <Text value={mirror.source} /> },
   { title: 'Topics', kind: 'number', cell: (mirror) => count(mirror.topics) },
-  { title: 'Problems', cell: ({ problems }) => (problems === 0 ? 'None' : <Status tone="error">{count(problems)}</Status>) },
+  { title: 'Problems', cell: (mirror) => <Problems mirror={mirror} /> },
   {
     title: 'Failover', hint: 'At risk if records or offsets are over five minutes behind, or a login is missing',
-    cell: ({ failover }) => failover && (failover.at_risk ? <Status tone="warning">At risk</Status> : 'No warning'),
+    cell: (mirror) => <Risk mirror={mirror} />,
   },
   ...progressColumns<Summary>(),
 ];

@@ -1,7 +1,7 @@
 import type { ReactNode } from 'react';
 import { post, useGet, type Int64 } from '../../lib/api';
 import { klamm } from '../../lib/command';
-import { bytes, count } from '../../lib/format';
+import { bytes, count, unknown } from '../../lib/format';
 import { Link, href } from '../../lib/router';
 import { sentence, visible } from '../../lib/text';
 import { ActionButton, ActionDialog } from '../../ui/Action';
@@ -10,6 +10,7 @@ import { Section } from '../../ui/Page';
 import { Empty, Loaded, Remedy } from '../../ui/States';
 import { Table, type Column } from '../../ui/Table';
 import { Amount, Status, Text, type Tone } from '../../ui/Text';
+import { ReplicationLimit } from './Limits';
 import { Gauge, NodeLinks, every } from './node';
 
 type Load = 'replicas' | 'leaders' | 'bytes' | 'bytes_in_per_second' | 'bytes_out_per_second';
@@ -46,6 +47,8 @@ interface BalancerStatus {
   supported: boolean;
   state: 'off' | 'ready' | 'moving' | 'stalled' | 'unknown';
   paused: boolean;
+  /** A node that is down has replicas that cannot be rebuilt. */
+  stranded: boolean;
   reason: string;
   summary: string;
   remedy: string;
@@ -97,7 +100,7 @@ const loadColumns: Column<NodeLoads>[] = [
   {
     title: 'Disk',
     hint: 'The fullest disk of the node',
-    cell: (node) => <Gauge fraction={node.disk_load}>{Math.round(node.disk_load * 100)} %</Gauge>,
+    cell: ({ disk_load: load }) => (load > 0 ? <Gauge fraction={load}>{Math.round(load * 100)} %</Gauge> : unknown),
   },
 ];
 
@@ -165,16 +168,18 @@ function SwitchButton({ verb }: { verb: keyof typeof switches }): ReactNode {
 
 function Details({ status }: { status: BalancerStatus }): ReactNode {
   const on = status.state !== 'off' && status.state !== 'unknown';
+  const tone = status.stranded && tones[status.state] === 'good' ? 'warning' : tones[status.state];
   return (
     <>
       <section className="card stack" aria-label="State">
         <div className="row">
-          <span className="grow"><Status tone={tones[status.state]}>{sentence(status.summary)}</Status></span>
+          <span className="grow"><Status tone={tone}>{sentence(status.summary)}</Status></span>
           {status.paused && <SwitchButton verb="resume" />}
           {on && <SwitchButton verb="pause" />}
         </div>
         {status.state === 'off' && !status.paused && <Remedy text={status.remedy} />}
       </section>
+      <ReplicationLimit />
       {status.unmet.length > 0 && (
         <Section title="Goals that are not met">
           <Table label="Goals" columns={unmetColumns} rows={status.unmet}

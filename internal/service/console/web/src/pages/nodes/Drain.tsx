@@ -5,48 +5,57 @@ import { plural } from '../../lib/format';
 import { sentence } from '../../lib/text';
 import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Checkbox, Field } from '../../ui/Field';
-import { Loaded } from '../../ui/States';
+import { Skeleton } from '../../ui/States';
 import { PlanPreview, type Plan } from './Plan';
 import type { Node } from './node';
 
+function withNotes(done: string, notes: string[] | null | undefined): string {
+  return [done, ...(notes ?? []).map(sentence)].join(' ');
+}
+
 function DrainDialog({ id, onClose }: { id: number; onClose: () => void }): ReactNode {
   const [fewer, setFewer] = useState(false);
-  const [throttle, setThrottle] = useState('');
+  const [limit, setLimit] = useState('');
+  const throttle = limit.trim().replace(/\s*\/s$/, ''); // as the pages print a rate
   const plan = useGet<Plan>('/node/drain', { id, fewer_replicas: fewer });
-  const run = async (): Promise<string> => {
-    const begun = await post<Plan>('/node/drain', { id, fewer_replicas: fewer, throttle });
-    const done = `Draining node ${id}: moving ${plural(begun.total, 'partition')}.`;
-    return [done, ...(begun.notes ?? []).map(sentence)].join(' ');
+
+  const run = async (seen: string): Promise<string> => {
+    const begun = await post<Plan>('/node/drain', { id, fewer_replicas: fewer, throttle, seen });
+    return withNotes(`Draining node ${id}: moving ${plural(begun.total, 'partition')}.`, begun.notes);
   };
-  const fewerCopies = fewer ? ' Partitions that have no other node to go to keep fewer copies.' : '';
+
   return (
     <ActionDialog wide title={`Drain node ${id}`} submit="Drain" run={run} onClose={onClose}
-      disabled={!plan.isSuccess || plan.isFetching}
+      needs={[plan]} disabled={plan.isFetching}
+      version={plan.isFetchedAfterMount ? plan.data?.version : undefined} input={String(fewer)}
       command={klamm('node drain', [String(id)], { 'fewer-replicas': fewer, throttle })}
-      loss={plan.isError ? undefined : `Node ${id} gives up all its partitions and takes no new ones.${fewerCopies}`}>
+      loss={plan.isError ? undefined : `Node ${id} gives up all its partitions and takes no new ones.`}>
       <Checkbox label="Drop replicas that have no other node to go to" checked={fewer} onChange={setFewer} />
-      <Loaded query={plan} rows={3}>{(data) => <PlanPreview plan={data} />}</Loaded>
+      {plan.isPending && <Skeleton rows={3} />}
+      {plan.data && <PlanPreview plan={plan.data} />}
       {plan.data?.balancer && throttle === '' && (
         <p className="muted">The balancer makes the moves, and may choose other nodes.</p>
       )}
       <Field label="Limit per second" placeholder={plan.data?.balancer ? "The balancer's limit" : 'No limit'}
-        value={throttle} onChange={setThrottle}
-        hint="What each node may copy, such as 50MB. After the moves, klamm partition verify removes the limit." />
+        value={limit} onChange={setLimit}
+        hint="What each node may copy, such as 50MB. The limit stays until you remove it under Moves, or undrain the node." />
     </ActionDialog>
   );
 }
 
 function UndrainDialog({ id, onClose }: { id: number; onClose: () => void }): ReactNode {
   const run = async (): Promise<string> => {
-    await post('/node/undrain', { id });
-    return `Node ${id} takes new partitions again.`;
+    const { notes } = await post<{ notes?: string[] }>('/node/undrain', { id });
+    return withNotes(`Ended the drain of node ${id}.`, notes);
   };
+
   return (
     <ActionDialog title={`Undrain node ${id}`} submit="Undrain"
       command={klamm('node undrain', [String(id)])} run={run} onClose={onClose}>
+      <p>The moves that are taking replicas from the node are canceled, and it takes new partitions again.</p>
       <p>
-        The node takes new partitions again. The balancer or <code>klamm cluster rebalance</code> gives it its share of
-        the existing ones.
+        While the balancer is on, it gives the node its share of the others, and brings back the replicas that the drain has
+        dropped. Otherwise, use <code>klamm cluster rebalance</code> and <code>klamm partition move TOPIC -r N</code>.
       </p>
     </ActionDialog>
   );

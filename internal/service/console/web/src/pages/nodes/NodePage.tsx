@@ -7,7 +7,7 @@ import { Link, href, setParams, useParam } from '../../lib/router';
 import { Command } from '../../ui/Command';
 import { Checkbox } from '../../ui/Field';
 import { Page, Tabs } from '../../ui/Page';
-import { Empty, Loaded } from '../../ui/States';
+import { Empty, Loaded, Notes } from '../../ui/States';
 import { Filter, Pager, Table, useListParams, type Column } from '../../ui/Table';
 import { Amount, Facts, Status, Text, type Tone } from '../../ui/Text';
 import { DrainButton } from './Drain';
@@ -16,6 +16,8 @@ import { DiskUse, NodeLinks, NodeStatus, address, every, type LogDir, type Node 
 interface Details extends Node {
   version: string;
   unanswered: string;
+  leaderless_partitions: number;
+  notes?: string[];
 }
 
 interface Partition {
@@ -24,13 +26,14 @@ interface Partition {
   leader: number;
   replicas: number[];
   isr: number[] | null;
-  state: 'ok' | 'offline' | 'out_of_sync' | 'led_by_another';
+  state: 'ok' | 'offline' | 'out_of_sync' | 'led_by_another' | 'moving';
 }
 
 const states: Record<Partition['state'], [Tone, string]> = {
   ok: ['good', 'In sync'],
   offline: ['error', 'No leader'],
   out_of_sync: ['warning', 'Out of sync'],
+  moving: ['muted', 'Moving'],
   led_by_another: ['muted', 'Not on its preferred leader'],
 };
 
@@ -128,15 +131,32 @@ function Configuration({ id }: { id: string }): ReactNode {
   );
 }
 
+function isDown(node: Details): boolean {
+  return node.fenced || node.unanswered !== '';
+}
+
+function DownAdvice({ node }: { node: Details }): ReactNode {
+  const problems = href(['nodes', node.node_id], { problems: true });
+  return (
+    <div className="notice error">
+      <Status tone="error">
+        {node.fenced ? 'This node is registered, but serves no clients.' : `This node does not answer: ${node.unanswered}`}
+      </Status>
+      {node.leaderless_partitions > 0 && (
+        <p>
+          It holds <Link to={problems}>{plural(node.leaderless_partitions, 'partition')} without a leader</Link>, which no drain
+          or rebuild can copy.
+        </p>
+      )}
+      {node.cordoned
+        ? <p>It is being drained. <Link to={href(['nodes', 'moves'])}>See what is moving, and what has stalled</Link>.</p>
+        : <p>Start it again. If it is lost for good, drain it, so that other nodes replace the replicas that have a leader.</p>}
+    </div>
+  );
+}
+
 function Advice({ node }: { node: Details }): ReactNode {
-  if (node.fenced || node.unanswered !== '') {
-    return (
-      <div className="notice error">
-        <Status tone="error">{node.fenced ? 'This node is registered, but serves no clients.' : `This node does not answer: ${node.unanswered}`}</Status>
-        <p>Start it again. If it is lost for good, drain it, so that other nodes replace its replicas.</p>
-      </div>
-    );
-  }
+  if (isDown(node) && !(node.cordoned && node.replicas === 0)) return <DownAdvice node={node} />;
   if (!node.cordoned) return null;
   if (node.replicas > 0) {
     return <p className="notice"><span>This node takes no new partitions. <Link to={href(['nodes', 'moves'])}>See which are moving</Link>.</span></p>;
@@ -147,6 +167,14 @@ function Advice({ node }: { node: Details }): ReactNode {
       <Command line={klamm('node remove', [String(node.node_id)])} />
     </div>
   );
+}
+
+function View({ node, tab }: { node: Details; tab: string | undefined }): ReactNode {
+  const id = String(node.node_id);
+  if (tab === 'disks') return <Disks dirs={node.log_dirs} />;
+  if (tab !== 'configuration') return <Partitions id={id} />;
+  if (isDown(node)) return <Empty title="The configuration is unknown" text="Only the node can report it, and it is down." />;
+  return <Configuration id={id} />;
 }
 
 /** One node with its partitions, disks and configuration. */
@@ -169,8 +197,9 @@ export function NodePage({ id, tab }: { id: string; tab: string | undefined }): 
               ['Disk', <DiskUse key="disk" dirs={node.log_dirs} />],
             ]} />
             <Advice node={node} />
+            <Notes notes={node.notes} />
             <Tabs base={['nodes', id]} current={tab} tabs={mayConfigure ? [...tabs, ['configuration', 'Configuration']] : tabs} />
-            {tab === 'disks' ? <Disks dirs={node.log_dirs} /> : tab === 'configuration' ? <Configuration id={id} /> : <Partitions id={id} />}
+            <View node={node} tab={tab} />
           </>
         )}
       </Loaded>

@@ -1,6 +1,7 @@
 import type { ReactNode } from 'react';
 import type { Int64, List } from '../../lib/api';
 import { bytes, count, plural } from '../../lib/format';
+import { Notes } from '../../ui/States';
 import { Table, type Column } from '../../ui/Table';
 import { Amount, Text } from '../../ui/Text';
 
@@ -18,6 +19,9 @@ export interface Plan extends List<Planned> {
   ongoing: number;
   /** The balancer makes the moves, unless there is a limit. */
   balancer: boolean;
+  /** What cannot move, and what loses a replica. */
+  warnings: string[] | null;
+  version: string;
 }
 
 const columns: Column<Planned>[] = [
@@ -43,6 +47,7 @@ export function PlanPreview({ plan }: { plan: Plan }): ReactNode {
           <span className="muted"> These are the first {count(plan.items.length)}.</span>
         )}
       </p>
+      <Notes notes={plan.warnings} />
       <Table label="Plan" columns={columns} rows={plan.items} rowKey={(move) => `${move.topic}/${move.partition}`} />
     </div>
   );

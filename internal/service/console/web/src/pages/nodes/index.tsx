@@ -7,7 +7,7 @@ import { Link, href } from '../../lib/router';
 import type { PageProps } from '../../shell/sections';
 import { Command } from '../../ui/Command';
 import { Page, Tabs } from '../../ui/Page';
-import { Loaded } from '../../ui/States';
+import { Loaded, Notes } from '../../ui/States';
 import { Table, type Column } from '../../ui/Table';
 import { Amount, Text } from '../../ui/Text';
 import { Balancer } from './Balancer';
@@ -67,8 +67,9 @@ function Cluster({ tab }: { tab: string | undefined }): ReactNode {
       {tab === 'balancer' && <Balancer />}
       {tab === undefined && (
         <Loaded query={nodes} rows={4}>
-          {({ items }) => (
+          {({ items, notes }) => (
             <>
+              <Notes notes={notes} />
               <Table label="Nodes" columns={columns} rows={items} rowKey={(node) => node.node_id} />
               <Command line={klamm('node list', [], { o: 'wide' })} />
             </>

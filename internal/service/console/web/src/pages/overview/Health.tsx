@@ -35,6 +35,7 @@ const pages: Record<string, [url: string, label: string]> = {
   offline_partitions: troubledTopics,
   under_replicated_partitions: troubledTopics,
   under_min_isr_partitions: troubledTopics,
+  missing_replicas: ['/nodes/balancer', 'Show the balancer'],
   balancer: ['/nodes/balancer', 'Show the balancer'],
   mirrors: ['/mirrors', 'Show the mirrors'],
   tiered_storage: ['/tiers', 'Show the tiers'],
@@ -62,8 +63,16 @@ function Verdict({ checks, pending }: { checks: Check[]; pending: boolean }): Re
   return <Status tone="good">The cluster is healthy.</Status>;
 }
 
-/** The effects of a failure, from the worst for users to the mildest. */
-const effectOrder = ['offline_partitions', 'under_min_isr_partitions', 'under_replicated_partitions', 'quorum', 'leaders'];
+/** The effects of a failure, from the worst for users to the mildest. All others come after these. */
+const effectOrder = ['offline_partitions', 'under_min_isr_partitions', 'quorum', 'under_replicated_partitions', 'balancer', 'leaders'];
+
+function rank({ check }: Check): number {
+  return effectOrder.includes(check) ? effectOrder.indexOf(check) : effectOrder.length;
+}
+
+function Title({ check }: { check: Check }): ReactNode {
+  return <strong>{title(check)}{check.status !== 'bad' && ` (${check.status})`}:</strong>;
+}
 
 function Detail({ check }: { check: Check }): ReactNode {
   const page = pages[check.check];
@@ -74,27 +83,32 @@ function Detail({ check }: { check: Check }): ReactNode {
 function Problem({ check, checks }: { check: Check; checks: Check[] }): ReactNode {
   const effects = checks
     .filter(({ cause }) => cause === check.check)
-    .toSorted((x, y) => effectOrder.indexOf(x.check) - effectOrder.indexOf(y.check));
+    .toSorted((x, y) => rank(x) - rank(y));
   return (
     <div className="problem">
       <p className={check.status === 'unknown' ? 'lines muted' : 'lines'}>
-        <strong>{title(check)}{check.status !== 'bad' && ` (${check.status})`}:</strong> <Detail check={check} />
+        <Title check={check} /> <Detail check={check} />
       </p>
       {effects.length > 0 && (
-        <ul aria-label="Effects">{effects.map((effect) => <li key={effect.check}><Detail check={effect} /></li>)}</ul>
+        <ul aria-label="Effects">
+          {effects.map((effect) => <li key={effect.check}><Title check={effect} /> <Detail check={effect} /></li>)}
+        </ul>
       )}
       <Remedy text={check.try} />
     </div>
   );
 }
 
-function Checks({ checks, pending }: { checks: Check[]; pending: boolean }): ReactNode {
-  const problems = (['bad', 'warning', 'unknown'] as const)
-    .flatMap((status) => checks.filter((check) => check.status === status && !check.cause));
+function Checks({ checks, pending, limited }: { checks: Check[]; pending: boolean; limited: boolean }): ReactNode {
+  // Without the right to describe the cluster, most checks are unknown. One line says so, and what was found is still shown.
+  const statuses = limited ? ['bad', 'warning'] : ['bad', 'warning', 'unknown'];
+  const shown = checks.filter((check) => statuses.includes(check.status));
+  const problems = statuses.flatMap((status) => shown.filter((check) => check.status === status && !check.cause));
   return (
     <section className="card stack health" aria-label="Health">
-      <h2><Verdict checks={checks} pending={pending} /></h2>
-      {problems.map((check) => <Problem key={check.check} check={check} checks={checks} />)}
+      {(!limited || problems.length > 0) && <h2><Verdict checks={checks} pending={pending} /></h2>}
+      {problems.map((check) => <Problem key={check.check} check={check} checks={shown} />)}
+      {limited && <Status tone="muted">You may not see the cluster's health, only problems of your own topics and groups.</Status>}
       <details>
         <summary>All {checks.length} checks</summary>
         <div className="stack">
@@ -111,13 +125,13 @@ function Checks({ checks, pending }: { checks: Check[]; pending: boolean }): Rea
 }
 
 /** One sentence on the cluster's health, its problems with their fixes, and all checks on request. */
-export function Health(): ReactNode {
+export function Health({ limited }: { limited: boolean }): ReactNode {
   const health = useGet<Check[]>('/health', {}, { every: 5000 });
   const groups = useGet<Check[]>('/health/groups', {}, { every: 5000 });
   const ofGroups = groups.isError ? [groupsUnchecked] : (groups.data ?? []);
   return (
     <Loaded query={health} rows={2}>
-      {(checks) => <Checks checks={[...checks, ...ofGroups]} pending={groups.isPending} />}
+      {(checks) => <Checks checks={[...checks, ...ofGroups]} pending={groups.isPending} limited={limited} />}
     </Loaded>
   );
 }

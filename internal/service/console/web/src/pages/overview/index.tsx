@@ -1,17 +1,20 @@
 import { useMemo, type ReactNode } from 'react';
-import { queries, useGet } from '../../lib/api';
+import { queries, useGet, type Query } from '../../lib/api';
 import { bytes, count, plural, rate } from '../../lib/format';
+import { useMayOpen, usePagesKnown } from '../../lib/pages';
 import { Link, setParams, useParam } from '../../lib/router';
 import { Options, type Choices } from '../../ui/Field';
 import { Page, Section } from '../../ui/Page';
-import { Empty, Loaded, Notes } from '../../ui/States';
+import { Empty, Loaded, Notes, Skeleton } from '../../ui/States';
 import { Stops } from '../../ui/Stops';
 import { GroupTable } from '../groups/GroupTable';
+import { ReplicationLimit } from '../nodes/Limits';
 import { NoTopics } from '../topics/CreateTopic';
 import { Chart } from './Chart';
 import { Health } from './Health';
 import { append, merge, sampleEveryMs, seriesOf, type Point, type Sample } from './history';
 import './overview.css';
+import { Yours } from './Yours';
 
 const binarySteps = Array.from({ length: 55 }, (_, power) => 2 ** power);
 
@@ -21,7 +24,7 @@ queries.setQueryDefaults(historyKey, { gcTime: Infinity });
 
 const spans: Choices = [['15', 'Last 15 minutes'], ['', 'Last hour'], ['360', 'Last 6 hours']];
 
-function Charts({ latest }: { latest: Sample }): ReactNode {
+function Charts({ latest, limited }: { latest: Sample; limited: boolean }): ReactNode {
   const minutes = Number(useParam('minutes')) || 60;
   const kept = useGet<Point[]>('/history', {}, { every: 30_000 }).data;
   const series = useMemo(() => {
@@ -33,7 +36,7 @@ function Charts({ latest }: { latest: Sample }): ReactNode {
     <div className="charts">
       <Chart title="Records written" times={series.times} values={series.rate} format={rate} />
       <Chart title="Lag of all groups" times={series.times} values={series.lag} format={count} />
-      <Chart title="On disk" times={series.times} values={series.bytes} format={bytes} steps={binarySteps} />
+      {!limited && <Chart title="On disk" times={series.times} values={series.bytes} format={bytes} steps={binarySteps} />}
     </div>
   );
 }
@@ -68,9 +71,33 @@ function facts(sample: Sample): string {
   return parts.filter(Boolean).join(' · ');
 }
 
-/** The cluster's health, charts of the last hours, and the groups that lag most. */
+function Content({ sample }: { sample: Query<Sample> }): ReactNode {
+  const limited = !useMayOpen()('overview/cluster');
+  return (
+    <>
+      <Health limited={limited} />
+      <Stops />
+      {limited ? <Yours /> : <ReplicationLimit />}
+      <Loaded query={sample}>
+        {(latest) => (
+          <>
+            <Charts latest={latest} limited={limited} />
+            <Notes notes={latest.notes} />
+            {!limited && <Behind sample={latest} />}
+          </>
+        )}
+      </Loaded>
+    </>
+  );
+}
+
+/**
+ * The cluster's health, charts of the last hours, and the groups that lag most. A user who may not describe the cluster gets what
+ * she may use instead.
+ */
 export default function Overview(): ReactNode {
   const sample = useGet<Sample>('/sample', {}, { every: sampleEveryMs });
+  const areRightsKnown = usePagesKnown();
   const span = (
     <select aria-label="Time shown" value={useParam('minutes')}
       onChange={(event) => setParams({ minutes: event.target.value })}>
@@ -79,17 +106,7 @@ export default function Overview(): ReactNode {
   );
   return (
     <Page title="Overview" facts={sample.data && facts(sample.data)} actions={span}>
-      <Health />
-      <Stops />
-      <Loaded query={sample}>
-        {(latest) => (
-          <>
-            <Charts latest={latest} />
-            <Notes notes={latest.notes} />
-            <Behind sample={latest} />
-          </>
-        )}
-      </Loaded>
+      {areRightsKnown ? <Content sample={sample} /> : <Skeleton />}
     </Page>
   );
 }

@@ -6,6 +6,7 @@ import { Empty, Loaded } from '../../ui/States';
 import { Pager, Table, useListParams, type Column } from '../../ui/Table';
 import { Status, Text } from '../../ui/Text';
 import { GrantButton } from './Grant';
+import { Name } from './Name';
 
 interface Acl {
   principal: string;
@@ -39,13 +40,13 @@ function RevokeButton({ acl }: { acl: Acl }): ReactNode {
 }
 
 const columns: Column<Acl>[] = [
-  { title: 'Principal', kind: 'text', cell: (acl) => <Text value={acl.principal} /> },
+  { title: 'Principal', kind: 'text', cell: (acl) => <Name value={acl.principal} /> },
   { title: 'Permission', cell: (acl) => (acl.permission === 'allow' ? <Status tone="good">Allow</Status> : <Status tone="error">Deny</Status>) },
   { title: 'Operation', cell: (acl) => acl.operation },
   {
     title: 'Resource',
     kind: 'text',
-    cell: (acl) => <><span className="mono"><Text value={acl.resource} /></span> {acl.literal && <span className="tag">exact name</span>}</>,
+    cell: (acl) => <><span className="mono"><Name value={acl.resource} /></span> {acl.literal && <span className="tag">exact name</span>}</>,
   },
   { title: 'From', cell: (acl) => (acl.host === '*' ? <span className="muted">anywhere</span> : <Text value={acl.host} />) },
   { title: 'Actions', kind: 'actions', cell: (acl) => <RevokeButton acl={acl} /> },

@@ -9,7 +9,8 @@ import { Section } from '../../ui/Page';
 import { Empty, Loaded } from '../../ui/States';
 import { Status } from '../../ui/Text';
 import { AclList } from './Acls';
-import { GrantButton, joinResource, kinds, splitResource, useOperations } from './Grant';
+import { GrantButton, kinds, useOperations } from './Grant';
+import { hostOf, joinResource, splitResource, trimName } from './names';
 
 interface Question {
   principal: string;
@@ -40,12 +41,13 @@ function QuestionForm({ asked }: { asked: Question }): ReactNode {
   const [name, setName] = useState(firstName);
   const [from, setFrom] = useState(asked.from);
   const [groups, setGroups] = useState(asked.groups);
-  const operations = useOperations(kind);
+  const [operations] = useOperations(kind);
   const operation = operations.includes(chosen) ? chosen : (operations[0] ?? '');
   const submit = (event: FormEvent): void => {
     event.preventDefault();
     const resource = joinResource(kind, name);
-    setParams({ principal, operation, resource, from, groups: splitGroups(groups).join(';'), page: '' });
+    const who = { principal: trimName(principal), from: hostOf(from), groups: splitGroups(groups).join(';') };
+    setParams({ ...who, operation, resource, page: '' });
   };
   return (
     <form className="row question" aria-label="Question" onSubmit={submit}>

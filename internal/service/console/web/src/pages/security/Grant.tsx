@@ -1,9 +1,11 @@
 import { useState, type ReactNode } from 'react';
-import { post, useGet, type List } from '../../lib/api';
+import { post, useGet, type List, type Query } from '../../lib/api';
 import { klamm } from '../../lib/command';
 import { plural } from '../../lib/format';
 import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Checkbox, Field, Select, type Choices } from '../../ui/Field';
+import { UnknownUser } from './Name';
+import { hostOf, joinResource, splitResource, trimName, userName } from './names';
 import './security.css';
 
 /** The kinds of resources. */
@@ -11,21 +13,16 @@ export const kinds: Choices = [
   ['topic', 'Topic'], ['group', 'Group'], ['txn', 'Transactional id'], ['cluster', 'Cluster'], ['token', 'Delegation token'], ['user', 'User'],
 ];
 
-/** Returns the kind and the name of a resource such as topic:orders or cluster. */
-export function splitResource(resource: string): [kind: string, name: string] {
-  const [kind = '', ...name] = resource.split(':');
-  return [kind, name.join(':')];
+/** Returns the operations that a kind of resource has, and the request for them. */
+export function useOperations(kind: string): [operations: string[], query: Query<unknown>] {
+  const query = useGet<Record<string, string[]>>('/acls/operations');
+  return [new Map(Object.entries(query.data ?? {})).get(kind) ?? [], query];
 }
 
-/** Returns a resource as commands name it. */
-export function joinResource(kind: string, name: string): string {
-  return kind === 'cluster' ? kind : `${kind}:${name}`;
-}
-
-/** Returns the operations that a kind of resource has. */
-export function useOperations(kind: string): string[] {
-  const all = useGet<Record<string, string[]>>('/acls/operations').data ?? {};
-  return Object.hasOwn(all, kind) ? (all[kind] ?? []) : [];
+/** Returns the name of the one user that a principal stands for, or ''. */
+function userOf(principal: string): string {
+  const name = userName(principal);
+  return name === '*' || (name === principal && name.includes(':')) ? '' : name;
 }
 
 /** What the dialog of a GrantButton begins with. */
@@ -37,15 +34,20 @@ export interface Grant {
 
 function GrantDialog({ start, onClose }: { start: Grant; onClose: () => void }): ReactNode {
   const [firstKind, firstName] = splitResource(start.resource ?? 'topic:');
-  const [principal, setPrincipal] = useState(start.principal ?? '');
+  const [typedPrincipal, setPrincipal] = useState(start.principal ?? '');
   const [kind, setKind] = useState(firstKind);
   const [name, setName] = useState(firstName);
   const [ticked, setTicked] = useState(start.operation ? [start.operation] : []);
   const [permission, setPermission] = useState('allow');
-  const [host, setHost] = useState('');
-  const offered = [...useOperations(kind), 'all'];
+  const [typedHost, setHost] = useState('');
+  const [ofKind, query] = useOperations(kind);
+
+  const principal = trimName(typedPrincipal);
+  const host = hostOf(typedHost);
+  const offered = [...ofKind, 'all'];
   const operations = offered.filter((operation) => ticked.includes(operation));
   const [resource, deny] = [joinResource(kind, name), permission === 'deny'];
+
   const run = async (): Promise<string> => {
     const { total } = await post<List<never>>('/acls/grant', { principal, operations, resources: [resource], host, deny });
     return `Added ${plural(total, 'ACL')}.`;
@@ -53,12 +55,13 @@ function GrantDialog({ start, onClose }: { start: Grant; onClose: () => void }):
   const words = [principal || 'PRINCIPAL', operations.join(',') || 'OPERATION', joinResource(kind, name || 'NAME')];
   return (
     <ActionDialog title="Add ACL" submit="Add" command={klamm('acl grant', words, { from: host, deny })} run={run} onClose={onClose}
-      loss={deny ? 'A denial takes effect at once, and wins over everything that is allowed.' : undefined}>
+      needs={[query]} loss={deny ? 'A denial takes effect at once, and wins over everything that is allowed.' : undefined}>
       <div className="row">
-        <Field label="Principal" required value={principal} onChange={setPrincipal}
+        <Field label="Principal" required value={typedPrincipal} onChange={setPrincipal}
           hint="A user's name, Group:NAME, or * for everybody" />
         <Select label="Permission" value={permission} onChange={setPermission} choices={[['allow', 'Allow'], ['deny', 'Deny']]} />
       </div>
+      <UnknownUser name={userOf(principal)} />
       <div className="row">
         <Select label="Resource" value={kind} onChange={setKind} choices={kinds} />
         {kind !== 'cluster' && <Field label="Name" required value={name} onChange={setName} hint="End it with * to match a prefix" />}
@@ -70,7 +73,7 @@ function GrantDialog({ start, onClose }: { start: Grant; onClose: () => void }):
             onChange={(on) => setTicked(on ? [...ticked, operation] : ticked.filter((other) => other !== operation))} />
         ))}
       </fieldset>
-      <Field label="From" placeholder="Anywhere" value={host} onChange={setHost} hint="An IP address, or a range such as 10.1.0.0/16" />
+      <Field label="From" placeholder="Anywhere" value={typedHost} onChange={setHost} hint="An IP address, or a range such as 10.1.0.0/16" />
     </ActionDialog>
   );
 }

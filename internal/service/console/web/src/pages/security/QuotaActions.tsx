@@ -1,12 +1,22 @@
 import { useState, type ReactNode } from 'react';
-import { post } from '../../lib/api';
+import { post, useGet } from '../../lib/api';
 import { klamm } from '../../lib/command';
+import { listed } from '../../lib/format';
 import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Checkbox, Field, Select } from '../../ui/Field';
-import { entityFlags, entityText, limits, type Entity, type Quota } from './quota';
+import { UnknownUser } from './Name';
+import { cleanEntity, entityFlags, entityText, limits, type Entity, type Limit, type Quota } from './quota';
 import './security.css';
 
 const labels = { user: 'User', 'client-id': 'Client id', ip: 'IP address' };
+
+function present(quota: Quota): Limit[] {
+  return limits.filter(({ key }) => quota[key] !== null);
+}
+
+function describeLimits(quota: Quota, some: Limit[]): string {
+  return listed(some.map(({ key, title, format }) => `${title.toLowerCase()} ${format(quota[key] ?? 0)}`));
+}
 
 function EntityFields({ entity, onChange }: { entity: Entity; onChange: (entity: Entity) => void }): ReactNode {
   const types = Object.keys(entity) as (keyof Entity)[];
@@ -28,26 +38,34 @@ function EntityFields({ entity, onChange }: { entity: Entity; onChange: (entity:
 }
 
 function SetDialog({ existing, onClose }: { existing?: Quota; onClose: () => void }): ReactNode {
-  const [entity, setEntity] = useState<Entity>(existing?.entity ?? { user: '' });
+  const [typedEntity, setTypedEntity] = useState<Entity>({ user: '' });
   const [typed, setTyped] = useState<Record<string, string>>({});
+  const entity = existing?.entity ?? cleanEntity(typedEntity);
   const offered = limits.filter(({ flag }) => (flag === 'connections') === (entity.ip !== undefined));
-  const values = Object.fromEntries(offered.map(({ flag }) => [flag, typed[flag] ?? '']));
-  const run = async (): Promise<string> => {
-    await post('/quotas/set', { entity, limits: values });
+  const values = Object.fromEntries(offered.map(({ flag }) => [flag, typed[flag]?.trim() ?? '']));
+
+  // An entity that is typed may have a quota too.
+  const input = JSON.stringify(entity);
+  const current = useGet<Quota>('/quota', { entity: input }, { every: 5000, enabled: !Object.values(entity).includes('') });
+  const quota = current.isFetchedAfterMount ? current.data : undefined;
+
+  const run = async (seen: string): Promise<string> => {
+    await post('/quotas/set', { entity, limits: values, seen });
     return `Set the quota of ${entityText(entity)}.`;
   };
+
   return (
     <ActionDialog title={existing ? `Change the quota of ${entityText(entity)}` : 'Set quota'} submit="Set" run={run} onClose={onClose}
+      needs={[current]} disabled={!quota} version={quota?.version} input={input}
       command={klamm('quota set', [], { ...entityFlags(entity), ...values })}>
-      {!existing && <EntityFields entity={entity} onChange={setEntity} />}
+      {!existing && <EntityFields entity={typedEntity} onChange={setTypedEntity} />}
+      {!existing && <UnknownUser name={entity.user ?? ''} />}
+      {quota && quota.version !== '' && <p>The limits now: {describeLimits(quota, present(quota))}.</p>}
       <div className="limits">
-        {offered.map(({ flag, key, title, hint, format }) => {
-          const now = existing?.[key] ?? null;
-          return (
-            <Field key={flag} label={title} hint={hint} placeholder={now === null ? undefined : format(now)} value={typed[flag] ?? ''}
-              onChange={(value) => setTyped({ ...typed, [flag]: value })} />
-          );
-        })}
+        {offered.map(({ flag, title, hint }) => (
+          <Field key={flag} label={title} hint={hint} value={typed[flag] ?? ''}
+            onChange={(value) => setTyped({ ...typed, [flag]: value })} />
+        ))}
       </div>
       <p className="muted">Limits that you leave empty stay as they are.</p>
     </ActionDialog>
@@ -56,20 +74,25 @@ function SetDialog({ existing, onClose }: { existing?: Quota; onClose: () => voi
 
 function ClearDialog({ quota, onClose }: { quota: Quota; onClose: () => void }): ReactNode {
   const [kept, setKept] = useState<string[]>([]);
-  const present = limits.filter(({ key }) => quota[key] !== null);
-  const chosen = present.filter(({ key }) => !kept.includes(key));
+  const chosen = present(quota).filter(({ key }) => !kept.includes(key));
+  const staying = present(quota).filter(({ key }) => kept.includes(key));
   const who = entityText(quota.entity);
-  const run = async (): Promise<string> => {
-    await post('/quotas/clear', { entity: quota.entity, keys: chosen.map(({ key }) => key) });
-    return `Removed the quota of ${who}.`;
+
+  const run = async (seen: string): Promise<string> => {
+    await post('/quotas/clear', { entity: quota.entity, keys: chosen.map(({ key }) => key), seen });
+    if (staying.length === 0) return `Removed the quota of ${who}.`;
+    return `Removed ${describeLimits(quota, chosen)} from the quota of ${who}, which keeps ${describeLimits(quota, staying)}.`;
   };
+
   return (
-    <ActionDialog title={`Remove the quota of ${who}`} submit="Remove" run={run} onClose={onClose} disabled={chosen.length === 0}
+    <ActionDialog title={`Remove the quota of ${who}`} submit="Remove" run={run} onClose={onClose}
+      disabled={chosen.length === 0} version={quota.version}
       command={klamm('quota clear', [], { ...entityFlags(quota.entity), ...Object.fromEntries(chosen.map(({ flag }) => [flag, true])) })}
       loss="These clients fall back to a less specific quota, or to no limit.">
+      <p>The limits now: {describeLimits(quota, present(quota))}.</p>
       <fieldset className="ticks">
         <legend>Limits to remove</legend>
-        {present.map(({ key, title }) => (
+        {present(quota).map(({ key, title }) => (
           <Checkbox key={key} label={title} checked={!kept.includes(key)}
             onChange={(on) => setKept(on ? kept.filter((other) => other !== key) : [...kept, key])} />
         ))}

@@ -9,9 +9,10 @@ import { Field } from '../../ui/Field';
 import { Page, Section } from '../../ui/Page';
 import { Empty, Loaded } from '../../ui/States';
 import { Filter, Pager, Table, useListParams, type Column } from '../../ui/Table';
-import { Text } from '../../ui/Text';
 import { AclList } from './Acls';
 import { GrantButton } from './Grant';
+import { InheritedAcls, Name } from './Name';
+import { userName } from './names';
 
 interface User {
   user: string;
@@ -22,7 +23,8 @@ interface User {
 
 /** Creates a user, or changes the password of an existing one. The command asks for the password, so it never shows it. */
 function PasswordDialog({ existing, onClose }: { existing?: User; onClose: () => void }): ReactNode {
-  const [name, setName] = useState(existing?.user ?? '');
+  const [typedName, setName] = useState('');
+  const name = existing?.user ?? userName(typedName);
   const [password, setPassword] = useState('');
   const [repeated, setRepeated] = useState('');
   const own = useSession().user === name;
@@ -36,7 +38,8 @@ function PasswordDialog({ existing, onClose }: { existing?: User; onClose: () =>
     <ActionDialog title={existing ? `Change the password of ${name}` : 'Create user'} submit={existing ? 'Change password' : 'Create'}
       command={klamm(existing ? 'user passwd' : 'user add', [name || 'NAME'], { iterations })} run={run} onClose={onClose}
       loss={existing && `The old password of ${name} stops working.${own ? ' You will have to log in again.' : ''}`}>
-      {!existing && <Field label="Name" required value={name} onChange={setName} />}
+      {!existing && <Field label="Name" required value={typedName} onChange={setName} />}
+      {!existing && <InheritedAcls name={name} />}
       <div className="row">
         <Field label="Password" type="password" autoComplete="new-password" required value={password} onChange={setPassword} />
         <Field label="Repeat it" type="password" autoComplete="new-password" required value={repeated} onChange={setRepeated} />
@@ -54,14 +57,29 @@ export function CreateUserButton(): ReactNode {
   );
 }
 
-function UserActions({ user, small }: { user: User; small?: boolean }): ReactNode {
-  const name = user.user;
+function DeleteDialog({ name, onDeleted, onClose }: { name: string; onDeleted?: () => void; onClose: () => void }): ReactNode {
   const own = useSession().user === name;
-  const remove = async (): Promise<string> => {
-    await post('/users/delete', { user: name });
-    if (!small) navigate(href(['security']));
+  const preview = useGet<{ extent: string; version: string }>('/user/deletion', { name }, { every: 5000 });
+  const deletion = preview.isFetchedAfterMount ? preview.data : undefined;
+
+  const run = async (seen: string): Promise<string> => {
+    await post('/users/delete', { user: name, seen });
+    onDeleted?.();
     return `Deleted user ${name}.`;
   };
+
+  return (
+    <ActionDialog title={`Delete user ${name}`} submit="Delete" run={run} onClose={onClose} confirm={name}
+      needs={[preview]} disabled={!deletion} version={deletion?.version} command={klamm('user delete', [name], { confirm: name })}
+      loss={`${own ? 'You' : name} can no longer log in. On Klamm, the tokens and connections of this user end too.`}>
+      {deletion && <p>This deletes {deletion.extent}.</p>}
+    </ActionDialog>
+  );
+}
+
+function UserActions({ user, small }: { user: User; small?: boolean }): ReactNode {
+  const name = user.user;
+  const leavePage = small ? undefined : (): void => navigate(href(['security']));
   return (
     <>
       <ActionButton action="/users/password"
@@ -69,18 +87,14 @@ function UserActions({ user, small }: { user: User; small?: boolean }): ReactNod
         {(close) => <PasswordDialog existing={user} onClose={close} />}
       </ActionButton>
       <ActionButton action="/users/delete" label="Delete" name={`Delete ${name}`} kind={small ? 'small' : 'danger'}>
-        {(close) => (
-          <ActionDialog title={`Delete user ${name}`} submit="Delete" run={remove} onClose={close} confirm={name}
-            command={klamm('user delete', [name], { confirm: name })}
-            loss={`${own ? 'You' : name} can no longer log in. The ACLs, quotas, tokens and connections of this user end too.`} />
-        )}
+        {(close) => <DeleteDialog name={name} onDeleted={leavePage} onClose={close} />}
       </ActionButton>
     </>
   );
 }
 
 const columns: Column<User>[] = [
-  { title: 'User', cell: (user) => <Link to={href(['security', user.principal])}><Text value={user.user} /></Link> },
+  { title: 'User', cell: (user) => <Link to={href(['security', user.principal])}><Name value={user.user} /></Link> },
   { title: 'Mechanisms', cell: (user) => user.mechanisms.join(', ') },
   { title: 'Iterations', kind: 'number', hint: 'How much work it is to check a guess', cell: (user) => count(user.iterations) },
   { title: 'Actions', kind: 'actions', cell: (user) => <UserActions user={user} small /> },
