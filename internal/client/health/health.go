@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/reports"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/foundation/text"
@@ -46,6 +47,8 @@ type Options struct {
 	MinFree int // the free space that each disk needs, in percent
 	// Services are checked besides those that the cluster knows.
 	Services NamedServices
+	// Heartbeats is for a caller that repeats the checks every few seconds. Without it, they wait for a service that is silent.
+	Heartbeats *reports.Watch
 }
 
 // Check runs all checks. It fails only if it cannot describe the cluster.
@@ -74,7 +77,7 @@ func Diagnose(ctx context.Context, cl *client.Client, o Options) ([]Finding, err
 	running.start(func() []Result { return checkTiers(ctx, cl) })
 	running.start(func() []Result { return checkFeatures(ctx, cl) })
 	if !restoring {
-		read := sync.OnceValue(func() reported { return s.readReports(ctx, cl) })
+		read := sync.OnceValue(func() reported { return s.readReports(ctx, cl, o.Heartbeats) })
 		running.start(func() []Result { return s.checkServices(ctx, cl, o.Services, read) })
 		running.start(func() []Result { return s.checkDelayTopics(ctx, cl, read) })
 		running.start(func() []Result { return checkHeldPartitions(ctx, cl) })

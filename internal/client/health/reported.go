@@ -25,14 +25,19 @@ type reported struct {
 	isAbsent bool
 }
 
-// readReports asks for the topic only if the user can see it, because brokers log each refusal.
-func (s *Cluster) readReports(ctx context.Context, cl *client.Client) (r reported) {
+// readReports asks for the topic only if the user can see it, because brokers log each refusal. watch may be nil.
+func (s *Cluster) readReports(ctx context.Context, cl *client.Client, watch *reports.Watch) (r reported) {
 	if !s.Topics.Has(reports.Topic) {
 		return reported{isAbsent: true}
 	}
 
+	read := reports.Read
+	if watch != nil {
+		read = watch.Read
+	}
+
 	var all []reports.Report
-	all, r.err = reports.Read(ctx, cl)
+	all, r.err = read(ctx, cl)
 	for _, report := range all {
 		if report.Unknown == "" {
 			r.current = append(r.current, report)

@@ -23,10 +23,15 @@ func checkHealth(q *request) (any, error) {
 		o.ConnectURL = "" // the worker would refuse, and health goes by what else the user may see
 	}
 
-	return health.Diagnose(q.ctx, q.client, health.Options{
+	options := health.Options{
 		MinFree:  minFreePercent,
 		Services: health.NamedServices{Registry: o.Registry, Connect: o.ConnectURL, SQL: o.SQLURL},
-	})
+	}
+	if q.query.Has("polling") {
+		options.Heartbeats = &q.session.heartbeats
+	}
+
+	return health.Diagnose(q.ctx, q.client, options)
 }
 
 // checkGroups is apart from the other checks, because with Apache Kafka it reads the offsets of every group.

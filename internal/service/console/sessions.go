@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/explain"
+	"github.com/klamm/klamm/internal/client/reports"
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -226,6 +227,8 @@ type session struct {
 	history *history // is shared by the sessions of one user
 	groups  explain.Watch
 	exports exportReports
+
+	heartbeats reports.Watch // of the services, for the overview
 
 	mu         sync.Mutex // guards what follows
 	client     *client.Client

@@ -126,7 +126,7 @@ function Checks({ checks, pending, limited }: { checks: Check[]; pending: boolea
 
 /** One sentence on the cluster's health, its problems with their fixes, and all checks on request. */
 export function Health({ limited }: { limited: boolean }): ReactNode {
-  const health = useGet<Check[]>('/health', {}, { every: 5000 });
+  const health = useGet<Check[]>('/health', { polling: true }, { every: 5000 });
   const groups = useGet<Check[]>('/health/groups', {}, { every: 5000 });
   const ofGroups = groups.isError ? [groupsUnchecked] : (groups.data ?? []);
   return (
