@@ -404,6 +404,7 @@ var suites = []suite{
 	{
 		name: "console", folder: "console", seconds: 160, limit: 25 * time.Minute, klammOnly: true,
 		needs: []*need{chromium, brokerJars, clientsOf("console", npm)},
+		wants: []want{optional(minIO)},
 		short: []string{"ON_KAFKA=false"},
 		long:  []string{"ON_KAFKA=true", "LONG=true"},
 	},
