@@ -56,6 +56,8 @@ export interface ActionDialogProps {
   version?: string;
   /** The input that a preview is made from. Another input may give another version without a question. */
   input?: string;
+  /** The values of a form that buttons change too. A failure is forgotten when they change, as it is when the user types. */
+  values?: string;
   /** The answers that the action depends on. It cannot run while one is missing or has failed, and the dialog says why. */
   needs?: Query<unknown>[];
   onClose: () => void;
@@ -121,6 +123,11 @@ export function ActionDialog(props: ActionDialogProps): ReactNode {
 
   // A failure is about the input as it was, unless it is not known whether the action has happened.
   const forgetFailure = (): void => setError(isUncertain(error) ? error : undefined);
+  const [values, setValues] = useState(props.values);
+  if (values !== props.values) {
+    setValues(props.values);
+    forgetFailure();
+  }
 
   return (
     <Dialog title={props.title} wide={props.wide} onClose={close}>

@@ -1,5 +1,5 @@
 import { ArrowDown, ArrowUp, ChevronLeft, ChevronRight } from 'lucide-react';
-import type { ReactNode } from 'react';
+import { useEffect, type ReactNode } from 'react';
 import { count } from '../lib/format';
 import { setParams, useParam } from '../lib/router';
 
@@ -79,6 +79,13 @@ export function Filter({ label }: { label: string }): ReactNode {
 export function Pager({ total }: { total: number }): ReactNode {
   const { offset } = useListParams();
   const page = offset / pageSize + 1;
+
+  // The last rows of a list may have gone while the user looks at them.
+  const lastPage = Math.max(Math.ceil(total / pageSize), 1);
+  useEffect(() => {
+    if (page > lastPage) setParams({ page: lastPage });
+  }, [page, lastPage]);
+
   if (total <= pageSize && page === 1) return null;
   return (
     <nav className="row pager" aria-label="Pages">
