@@ -22,6 +22,8 @@ type Query struct {
 	Warnings []string `json:"queryWarnings"`
 	// Stalled says that it makes no progress at the moment.
 	Stalled bool `json:"queryStalled"`
+	// StartsAtEnd says that it skips the records that exist when it starts without offsets. It is nil before 0.8.
+	StartsAtEnd *bool `json:"queryStartsAtEnd"`
 	// Reads and Writes are its topics, and Group is its group. Servers before 0.7 report only Writes.
 	Reads  []string `json:"sourceKafkaTopics"`
 	Writes []string `json:"sinkKafkaTopics"`

@@ -238,7 +238,7 @@ func partsOf(sampled []*kgo.Record) (keys, values []format.Sample) {
 
 // plan plans a query, and optimizes it if it is a pull query.
 func (x *resolver) plan(s *syntax.Select) (*plan.Plan, error) {
-	p, err := x.planner.Query(s)
+	p, err := x.planWithRareTypes(s)
 	if err != nil {
 		return nil, err
 	}

@@ -221,6 +221,7 @@ func (x *inspector) runningQuery(q *catalog.Query) object {
 		"sourceKafkaTopics": client.Map(q.Plan.Sources(), func(s *plan.Source) string { return s.Topic }),
 		"consumerGroupId":   q.Group(),
 		"queryStalled":      state.Stall != "",
+		"queryStartsAtEnd":  slices.ContainsFunc(q.Plan.Sources(), q.Plan.StartsAtEnd),
 		"queryWarnings":     append([]string{}, state.Warnings...),
 		"queryFaults": object{
 			"unreadableRecords": state.Skipped, "failedExpressions": state.Failed,

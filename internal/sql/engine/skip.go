@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
@@ -17,7 +18,12 @@ import (
 
 // adviseOnRows returns the remedies for a materialized view whose query fails for some rows.
 func adviseOnRows(q *catalog.Query) string {
-	return "it recovers when a table's row is corrected or deleted. To leave these rows out and keep the rest, run: " +
+	advice := "it recovers when a table's row is corrected or deleted. "
+	if slices.ContainsFunc(q.Plan.Sources(), func(s *plan.Source) bool { return s.Inferred }) {
+		advice += "If a recent record does not fit, CREATE OR REPLACE with the same query samples the columns again. "
+	}
+
+	return advice + "To leave these rows out and keep the rest, run: " +
 		"ALTER MATERIALIZED VIEW " + syntax.Spell(q.Plan.Sink.Name) + " SKIP ERRORS;"
 }
 

@@ -126,26 +126,37 @@ func (q *Query) widen(ctx context.Context, unfit *exec.UnfitError) *plan.Source 
 	var found types.Type
 	span := records.Span{Topic: unfit.Topic, Partition: unfit.Partition, Start: unfit.Offset, End: unfit.Offset + 1}
 	err := q.cluster.Read(ctx, []records.Span{span}, func(r *kgo.Record) (err error) {
-		if err := budget.FromContext(ctx).Charge("the sample of topic "+r.Topic, budget.JSONBytes(r.Value)); err != nil {
-			return err
-		}
-
-		_, sample := partsOf([]*kgo.Record{r})
-		_, found, err = format.Inference{Registry: q.cluster.Registry()}.Infer(ctx, sample)
+		found, err = typeOfValue(ctx, q.cluster, r)
 		return err
 	})
 	if err != nil {
 		return nil
 	}
 
-	fields, indexes := unfit.Source.Part(plan.ValueRole)
+	return widenSource(unfit.Source, found)
+}
+
+// typeOfValue returns the type that a sample of one record has.
+func typeOfValue(ctx context.Context, cluster Cluster, r *kgo.Record) (types.Type, error) {
+	if err := budget.FromContext(ctx).Charge("the sample of topic "+r.Topic, budget.JSONBytes(r.Value)); err != nil {
+		return types.Type{}, err
+	}
+
+	_, sample := partsOf([]*kgo.Record{r})
+	_, found, err := format.Inference{Registry: cluster.Registry()}.Infer(ctx, sample)
+	return found, err
+}
+
+// widenSource applies widenType to the columns of a source's value. It returns nil if none of them changes.
+func widenSource(source *plan.Source, found types.Type) *plan.Source {
+	fields, indexes := source.Part(plan.ValueRole)
 	sampled := types.StructOf(fields...)
-	widened := widenType(sampled, found, unfit.Source.Value.Untyped)
+	widened := widenType(sampled, found, source.Value.Untyped)
 	if widened.Equal(sampled) {
 		return nil
 	}
 
-	wider := *unfit.Source
+	wider := *source
 	wider.Columns = slices.Clone(wider.Columns)
 	for i, index := range indexes {
 		wider.Columns[index-plan.FirstColumn].Field = widened.Fields[i]
