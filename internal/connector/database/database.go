@@ -32,8 +32,8 @@ const driverPrefix = "connection."
 func LoginKeys(userKey string) []connect.Key {
 	return []connect.Key{
 		{
-			// The URL may hold a password.
-			Name: keyURL, Type: connect.KeyPassword, Required: true, Importance: connect.High,
+			// It is no KeyPassword, so that users can see the host. The worker hides the passwords in any URL.
+			Name: keyURL, Required: true, Importance: connect.High,
 			Validate: func(text string) error { _, _, err := parseURL(text); return err },
 			Doc:      "jdbc:postgresql://HOST/DATABASE, jdbc:mysql://HOST/DATABASE, jdbc:mariadb://HOST/DATABASE or jdbc:sqlite:FILE.",
 		},

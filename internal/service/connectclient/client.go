@@ -28,6 +28,16 @@ type Client struct {
 	HTTP *http.Client
 	// Timeout limits each request.
 	Timeout time.Duration
+
+	ifMatch string
+}
+
+// IfUnchanged returns a client whose changes Klamm's workers refuse unless the connector still has the configuration that
+// they have sent as info. Java's workers ignore the condition.
+func (c *Client) IfUnchanged(info herder.Info) *Client {
+	conditional := *c
+	conditional.ifMatch = info.ETag()
+	return &conditional
 }
 
 // Path returns the path of a connector, for Call.
@@ -48,6 +58,10 @@ func (c *Client) Call(ctx context.Context, method, path string, body, result any
 		return err
 	}
 	q.Header.Set("Content-Type", "application/json")
+	if c.ifMatch != "" {
+		q.Header.Set("If-Match", c.ifMatch)
+	}
+
 	resp, err := c.HTTP.Do(q)
 	if err != nil && ctx.Err() != nil {
 		return failure.Wrap(ctx.Err(), "the Connect worker at %s did not answer", c.URL)
@@ -91,6 +105,8 @@ func refusal(resp *http.Response, body []byte) error {
 			"beyond this machine, or if the brokers use TLS, the login needs https"
 	case http.StatusNotFound:
 		f.Code, f.Try = failure.CodeNotFound, "klamm connect list"
+	case http.StatusPreconditionFailed:
+		f.Code = failure.CodeRefused
 	case http.StatusConflict:
 		if strings.HasSuffix(message, "already exists") {
 			f.Code, f.Try = failure.CodeExists, "--replace to change its configuration"

@@ -36,7 +36,7 @@ type Summary struct {
 	Class   string      `json:"class"`
 	// Retrying counts the running tasks that wait for an outage to end.
 	Retrying int `json:"retrying"`
-	// Warnings counts the warnings of the tasks.
+	// Warnings counts the warnings of the connector and its tasks.
 	Warnings int `json:"warnings"`
 	// Error is the first error of the connector or a task.
 	Error string `json:"error"`
@@ -51,6 +51,7 @@ func (c Connector) Summary() Summary {
 	s, class := c.Status, c.Info.Config[KeyClass]
 	row := Summary{Name: s.Name, Type: s.Type, State: s.Connector.State, Tasks: len(s.Tasks), Class: class, Error: s.Connector.Trace}
 	row.Runtime = s.Runtime
+	row.Warnings = len(s.Connector.Warnings)
 	for _, task := range s.Tasks {
 		row.Error = cmp.Or(row.Error, task.Trace)
 		row.Warnings += len(task.Warnings)

@@ -150,6 +150,10 @@ func (h *Herder) put(ctx context.Context, name string, target store.Target, next
 	}
 
 	err = h.change(ctx, func(snapshot store.Snapshot) ([]store.Record, error) {
+		if err := h.checkMatch(ctx, snapshot, name); err != nil {
+			return nil, err
+		}
+
 		c, exists := snapshot[name]
 		config, err := h.edited(snapshot, name, next)
 		if err != nil {
@@ -342,6 +346,9 @@ func (h *Herder) changeConnector(ctx context.Context, name string, decide func(s
 		c, ok := snapshot[name]
 		if !ok {
 			return nil, notFound(name)
+		}
+		if err := h.checkMatch(ctx, snapshot, name); err != nil {
+			return nil, err
 		}
 		return decide(c)
 	})

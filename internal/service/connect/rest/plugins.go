@@ -163,7 +163,13 @@ func (a *API) findPlugin(name string, all bool) (Plugin, error) {
 func (a *API) pluginKeys(r *http.Request) (int, any, error) {
 	p, err := a.findPlugin(r.PathValue("plugin"), true)
 	if p.Runtime != store.RuntimeJava {
-		return http.StatusOK, p.Keys(), err
+		keys := p.Keys()
+		for i, key := range keys {
+			if len(key.values) > 0 { // Java's ConfigKeyInfo has no field for them
+				keys[i].Documentation = strings.TrimSpace(key.Documentation + " Values: " + strings.Join(key.values, ", ") + ".")
+			}
+		}
+		return http.StatusOK, keys, err
 	}
 
 	var keys json.RawMessage

@@ -94,6 +94,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		a.log.Info("received a change", "event", "connect_request", "method", r.Method, "path", r.URL.Path, "user", user)
 	}
+	ctx = herder.IfMatch(ctx, r.Header.Get("If-Match"))
 	a.mux.ServeHTTP(w, r.WithContext(herder.WithCaller(ctx, caller{login: login, patient: patient})))
 }
 
@@ -146,6 +147,9 @@ func (a *API) handler(e endpoint) http.HandlerFunc {
 		}
 		if info, ok := body.(herder.Info); ok && status == http.StatusCreated {
 			w.Header().Set("Location", location(r, info.Name))
+		}
+		if info, ok := body.(herder.Info); ok {
+			w.Header().Set("ETag", info.ETag())
 		}
 		respond(w, status, body)
 	}
