@@ -47,28 +47,15 @@ type DeadJob struct {
 
 // ListDead returns up to limit dead jobs of a queue, sorted by time, and whether it has more. A limit of 0 means all.
 func ListDead(ctx context.Context, cl *client.Client, name string, limit int) (jobs []DeadJob, more bool, err error) {
-	letters, err := findLetters(ctx, cl, name)
-	if err != nil {
-		return nil, false, err
-	}
-	spans, _, err := letters.unsettled(ctx, cl)
-	if err != nil {
-		return nil, false, err
-	}
-
-	o := records.ReadOptions{Committed: true, Filter: letters.isOwn}
-	o.SkipDeleted = true // a job that somebody retries or discards meanwhile is no longer dead
+	var o DeadOptions
 	if limit > 0 {
 		o.Limit = int64(limit) + 1
 	}
 
 	jobs = []DeadJob{}
-	err = records.Read(ctx, cl, spans, o, func(letter *kgo.Record) error {
-		jobs = append(jobs, deadJobOf(letter))
-		return nil
-	})
+	err = ReadDead(ctx, cl, name, o, func(job DeadJob, _ *kgo.Record) { jobs = append(jobs, job) })
 	if err != nil {
-		return nil, false, failure.Wrap(err, "could not read the dead jobs of queue %s", name)
+		return nil, false, err
 	}
 
 	more = limit > 0 && len(jobs) > limit
@@ -78,6 +65,53 @@ func ListDead(ctx context.Context, cl *client.Client, name string, limit int) (j
 
 	slices.SortStableFunc(jobs, func(x, y DeadJob) int { return cmp.Compare(x.DiedAt, y.DiedAt) })
 	return jobs, more, nil
+}
+
+// DeadOptions configure ReadDead.
+type DeadOptions struct {
+	// Filter selects jobs. It is called by several goroutines. Nil selects all.
+	Filter func(DeadJob, *kgo.Record) bool
+	// Limit stops reading after this many selected jobs. 0 is no limit.
+	Limit int64
+}
+
+// ReadDead passes the dead jobs of a queue to each, with their dead letters, which have the whole key and value.
+func ReadDead(ctx context.Context, cl *client.Client, name string, o DeadOptions, each func(DeadJob, *kgo.Record)) error {
+	letters, err := findLetters(ctx, cl, name)
+	if err != nil {
+		return err
+	}
+	spans, _, err := letters.unsettled(ctx, cl)
+	if err != nil {
+		return err
+	}
+
+	read := records.ReadOptions{Committed: true, Limit: o.Limit, NoSecrets: o.Filter != nil}
+	read.SkipDeleted = true // a job that somebody retries or discards meanwhile is no longer dead
+	read.Filter = func(letter *kgo.Record) bool {
+		return letters.isOwn(letter) && (o.Filter == nil || o.Filter(deadJobOf(letter), letter))
+	}
+
+	err = records.Read(ctx, cl, spans, read, func(letter *kgo.Record) error {
+		each(deadJobOf(letter), letter)
+		return nil
+	})
+	if err != nil {
+		return failure.Wrap(err, "could not read the dead jobs of queue %s", name)
+	}
+	return nil
+}
+
+// DeadTopicID returns the id of a queue's dead letter topic. Places and an Extent are valid only for one id, because a new
+// queue with the same name uses the same offsets again.
+func DeadTopicID(ctx context.Context, cl *client.Client, name string) (kadm.TopicID, error) {
+	letters, err := findLetters(ctx, cl, name)
+	if err != nil {
+		return kadm.TopicID{}, err
+	}
+
+	detail, err := topics.FindOne(ctx, cl, letters.name)
+	return detail.ID, err
 }
 
 func deadJobOf(letter *kgo.Record) DeadJob {

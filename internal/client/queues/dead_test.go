@@ -135,9 +135,14 @@ func TestAllDeadJobsAreRetriedInAClusterThatCannotBeginATransaction(t *testing.T
 		f.send(cl, "job")
 		f.rejectAll(1)
 
+		done, err := queues.Retry(t.Context(), cl, "q", queues.SettleOptions{Extent: queues.Extent{}})
+		if err != nil || done.Written != 0 {
+			t.Errorf("a job beyond the extent: got %+v, %v", done, err)
+		}
+
 		var notes string
 		note := func(format string, args ...any) { notes += fmt.Sprintf(format, args...) }
-		done, err := queues.Retry(t.Context(), cl, "q", queues.SettleOptions{Note: note})
+		done, err = queues.Retry(t.Context(), cl, "q", queues.SettleOptions{Note: note})
 		if err != nil || done.Written != 1 || !strings.Contains(notes, "cannot begin a transaction") {
 			t.Errorf("got %+v, %v and the notes %q", done, err, notes)
 		}

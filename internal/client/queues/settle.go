@@ -72,7 +72,7 @@ func (s *settlement) redrive(ctx context.Context, why string) (shares.Redriven, 
 		s.o.Note("%s, an interrupted or concurrent retry can send jobs twice", why)
 	}
 
-	return shares.Redrive(ctx, s.cl, s.letters.queue, shares.RedriveOptions{Remove: true, Note: s.o.Note})
+	return shares.Redrive(ctx, s.cl, s.letters.queue, shares.RedriveOptions{Remove: true, Before: s.o.Extent, Note: s.o.Note})
 }
 
 // Discard deletes dead jobs. Found of its result counts them.
@@ -160,6 +160,9 @@ func (s *settlement) run(ctx context.Context) error {
 		s.unavailable = errors.Is(err, errNoTransaction) && !isFenced(err) && !leftover && !isHeld
 		return s.stopped(err)
 	}
+
+	// The refused letters were appended again, beyond the extent. From here on, their places select them.
+	s.o.Extent = nil
 
 	// A job may fit into its queue only with the compression that its sender has used.
 	const bestGzip, bestZstd = 9, 4

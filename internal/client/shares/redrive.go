@@ -36,6 +36,8 @@ type RedriveOptions struct {
 	// Remove deletes the dead letters instead of remembering a position. They must be copies, and all be the group's.
 	// Those whose records are refused stay, and make the run fail at its end.
 	Remove bool
+	// Before spares the dead letters from some offset on, by partition, and those of other partitions. Nil spares none.
+	Before map[int32]int64
 	// DryRun only counts the dead letters.
 	DryRun bool
 	// Note receives messages. It may be nil.
@@ -149,6 +151,12 @@ func (d *redrive) runFrom(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if d.o.Before != nil {
+		for i, span := range spans {
+			spans[i].End = max(min(span.End, d.o.Before[span.Partition]), span.Start)
+		}
+	}
+
 	position := RedrivePrefix + d.group
 	if !d.o.All && !d.o.Remove {
 		done, err := d.cl.Admin.FetchOffsets(ctx, position)
