@@ -243,6 +243,9 @@ func idle(g groups.Description) []Cause {
 	if len(names) == 0 || g.ProtocolType != "consumer" {
 		return nil
 	}
+	if g.Query != "" && partitions == 0 { // views read their inputs directly, and their group only chooses the server
+		return nil
+	}
 
 	why := fmt.Sprintf("%d of %s read nothing, because the group has only %s: %s.", len(names),
 		humanize.Count(len(g.Members), "member"), humanize.Count(partitions, "partition"), humanize.Some(names, 3, "and others"))
