@@ -114,6 +114,7 @@ func (o *observed) send(web *http.Client, service, route, body string) (status i
 		name := map[string]string{
 			"/connector": "copy", "/topic/pending": "emails.later",
 			"/queue": "emails", "/queue/dead": "emails", "/queue/schedules": "emails",
+			"/queue/dead/job": "emails", "/queue/dead/count": "emails",
 		}[path]
 		path = "/api/v1" + path + "?topic=orders&partition=0&offset=0&id=1&name=" + cmp.Or(name, "orders")
 	case service == services.REST && strings.HasPrefix(path, "/topics/"):

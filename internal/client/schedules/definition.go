@@ -4,6 +4,9 @@ package schedules
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -39,6 +42,13 @@ func (d Definition) SameJob(other Definition) bool {
 // Equal reports whether two definitions send the same job at the same times.
 func (d Definition) Equal(other Definition) bool {
 	return recurring.Normalize(d.Cron) == recurring.Normalize(other.Cron) && d.Zone == other.Zone && d.SameJob(other)
+}
+
+// Digest returns a hash of the times and the whole job.
+func (d Definition) Digest() string {
+	hash := sha256.New()
+	fmt.Fprintf(hash, "%q %q %q %q %q", d.Cron, d.Zone, d.Key, d.Value, d.Headers)
+	return hex.EncodeToString(hash.Sum(nil))
 }
 
 // TTL returns the time to live that the job's headers give it, in milliseconds, or 0.

@@ -42,6 +42,8 @@ type Schedule struct {
 	// Key and Value are the first 200 bytes of the job's as text, or nil.
 	Key   *string `json:"key"`
 	Value *string `json:"value"`
+	// Digest is that of its whole Definition.
+	Digest string `json:"-"`
 }
 
 // Listing has the schedules of a queue.
@@ -57,7 +59,8 @@ func List(ctx context.Context, cl *client.Client, queue string) (Listing, error)
 	jobs := map[string]Schedule{}
 	table, err := read(ctx, cl, queue, listWait, func(s recurring.Schedule, r *kgo.Record) {
 		ttl := Definition{Headers: r.Headers}.TTL()
-		jobs[s.Name] = Schedule{TTLMs: ttl, Key: delays.Excerpt(r.Key), Value: delays.Excerpt(r.Value)}
+		digest := definitionOf(s, r).Digest()
+		jobs[s.Name] = Schedule{TTLMs: ttl, Key: delays.Excerpt(r.Key), Value: delays.Excerpt(r.Value), Digest: digest}
 	})
 
 	l := Listing{Items: []Schedule{}, Problems: []string{}}

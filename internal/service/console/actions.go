@@ -77,6 +77,7 @@ func actions() map[string]condition {
 		"/connector/save":      mayChangeConnectors,
 		"/connector/control":   mayChangeConnectors,
 		"/sql/queries/control": topic(auth.Write),
+		"/sql/views/drop":      onTopics(allOf, allOf(topic(auth.Write), topic(auth.Delete))),
 		"/stop/accept":         on(loss.TopicName, topic(auth.Write)),
 
 		"/node/drain":       allOf(cluster(auth.Alter), cluster(auth.AlterConfigs)),

@@ -57,6 +57,7 @@ var actionRights = []struct{ path, target, rights, body string }{
 	{"/connector/save", "", "alter-configs topic:state", ""},
 	{"/connector/control", "", "alter-configs topic:state", ""},
 	{"/sql/queries/control", "t", "write topic:t", ""},
+	{"/sql/views/drop", "&topics=t", "write topic:t, delete topic:t", ""},
 	{"/node/drain", "", "alter cluster, alter-configs cluster", ""},
 	{"/node/undrain", "", "alter-configs cluster", `{"id":1}`},
 	{"/moves/cancel", "", "alter cluster", ""},

@@ -47,7 +47,15 @@ func javaWorker(t *testing.T, saved chan<- map[string]string) Options {
 }
 
 func editedConnector(class, url string) string {
-	return fmt.Sprintf(`{"replace":true,"config":{"name":"c","connector.class":%q,"pin":"[hidden]","db.password":"[hidden]","url":%q}}`, class, url)
+	shown := map[string]string{
+		"name": "c", "connector.class": "Db", "pin": "[hidden]", "db.password": "[hidden]", "url": "pg://me:[hidden]@db",
+	}
+	seen := versionOf(shown)
+
+	shown["connector.class"] = class
+	shown["url"] = url
+	body, _ := json.Marshal(map[string]any{"replace": true, "seen": seen, "config": shown})
+	return string(body)
 }
 
 func TestAWorkersSecretsStayOnTheServerAndSurviveAnEdit(t *testing.T) {
@@ -80,5 +88,15 @@ func TestAMaskThatStandsForNoStoredSecretIsNotSaved(t *testing.T) {
 		if _, err := saveConnector(serviceRequest(t, o, "", body)); err == nil || !strings.Contains(err.Error(), want) || len(saved) > 0 {
 			t.Errorf("%s: %v, and %d saved", body, err, len(saved))
 		}
+	}
+}
+
+func TestAnOutdatedEditDoesNotReachJavasWorker(t *testing.T) {
+	saved := make(chan map[string]string, 1)
+	body := strings.Replace(editedConnector("Db", "pg://other"), `"seen":"`, `"seen":"old`, 1)
+
+	_, err := saveConnector(serviceRequest(t, javaWorker(t, saved), "", body))
+	if err == nil || !strings.Contains(err.Error(), "has changed") || len(saved) > 0 {
+		t.Errorf("%v, and %d saved", err, len(saved))
 	}
 }

@@ -1,14 +1,10 @@
 package console
 
 import (
-	"context"
 	"slices"
 
 	"github.com/klamm/klamm/internal/client/queues"
 )
-
-// deadJobsShown limits the list of dead jobs.
-const deadJobsShown = 1000
 
 func queueRoutes() []route {
 	return []route{
@@ -18,6 +14,8 @@ func queueRoutes() []route {
 		{"POST /queue/pause", changes, pauseQueue},
 		{"POST /queue/resume", changes, resumeQueue},
 		{"GET /queue/dead", reads, listDeadJobs},
+		{"GET /queue/dead/job", reads, describeDeadJob},
+		{"GET /queue/dead/count", reads, countDeadJobs},
 		{"POST /queue/retry", changes, retryDeadJobs},
 		{"POST /queue/discard", changes, discardDeadJobs},
 		{"GET /queue/schedules", reads, listSchedules},
@@ -84,59 +82,4 @@ func resumeQueue(q *request) (any, error) {
 	}
 
 	return queues.Resume(q.ctx, q.client, body.Name, queues.PauseOptions{})
-}
-
-func listDeadJobs(q *request) (any, error) {
-	jobs, more, err := queues.ListDead(q.ctx, q.client, q.query.Get("name"), deadJobsShown)
-
-	return struct {
-		Items []queues.DeadJob `json:"items"`
-		More  bool             `json:"more"`
-	}{jobs, more}, err
-}
-
-// deadJobs selects all dead jobs of a queue, or those with some ids or places.
-type deadJobs struct {
-	Name string
-	IDs  []string
-	All  bool // only a discard needs it
-}
-
-func retryDeadJobs(q *request) (any, error) {
-	var body deadJobs
-	if err := q.decode(&body); err != nil {
-		return nil, err
-	}
-	if err := queues.Check(q.ctx, q.client, body.Name); err != nil {
-		return nil, err
-	}
-
-	return events(func(ctx context.Context, send sender) error {
-		cl, err := q.connectWriter(ctx)
-		if err != nil {
-			return err
-		}
-		defer cl.Close()
-
-		done, err := queues.Retry(ctx, cl, body.Name, queues.SettleOptions{IDs: body.IDs})
-		if err != nil {
-			return err
-		}
-		return send("done", done)
-	}), nil
-}
-
-func discardDeadJobs(q *request) (any, error) {
-	var body deadJobs
-	if err := q.decode(&body); err != nil {
-		return nil, err
-	}
-
-	return events(func(ctx context.Context, send sender) error {
-		done, err := queues.Discard(ctx, q.client, body.Name, queues.SettleOptions{IDs: body.IDs, All: body.All})
-		if err != nil {
-			return err
-		}
-		return send("done", done)
-	}), nil
 }

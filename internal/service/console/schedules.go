@@ -9,8 +9,22 @@ import (
 	"github.com/klamm/klamm/internal/protocol/recurring"
 )
 
+type scheduleRow struct {
+	schedules.Schedule
+	Version string `json:"version"`
+}
+
 func listSchedules(q *request) (any, error) {
-	return schedules.List(q.ctx, q.client, q.query.Get("name"))
+	found, err := schedules.List(q.ctx, q.client, q.query.Get("name"))
+	rows := []scheduleRow{}
+	for _, s := range found.Items {
+		rows = append(rows, scheduleRow{s, versionOf(s.Digest)})
+	}
+
+	return struct {
+		Items    []scheduleRow `json:"items"`
+		Problems []string      `json:"problems"`
+	}{rows, found.Problems}, err
 }
 
 func addSchedule(q *request) (any, error) {
@@ -32,9 +46,19 @@ func addSchedule(q *request) (any, error) {
 }
 
 func removeSchedule(q *request) (any, error) {
-	var body struct{ Name, Schedule string }
+	var body struct{ Name, Schedule, Seen string }
 	if err := q.decode(&body); err != nil {
 		return nil, err
+	}
+
+	all, err := schedules.Definitions(q.ctx, q.client, body.Name)
+	if err != nil {
+		return nil, err
+	}
+	if current, exists := all[body.Schedule]; exists { // Remove reports a missing one
+		if err := checkSeen("schedule "+body.Schedule, body.Seen, versionOf(current.Digest())); err != nil {
+			return nil, err
+		}
 	}
 
 	return nil, schedules.Remove(q.ctx, q.client, body.Name, body.Schedule, schedules.Options{})

@@ -2,18 +2,14 @@ package console
 
 import (
 	"context"
+	"errors"
 	"regexp"
-	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/client/groups"
-	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/service/sqlclient"
 	"github.com/klamm/klamm/internal/sql/syntax"
-	"github.com/klamm/klamm/internal/sql/types"
 )
 
 func sqlRoutes() []route {
@@ -24,6 +20,7 @@ func sqlRoutes() []route {
 		{"GET /sql/queries", reads, listQueries},
 		{"GET /sql/views", reads, listViews},
 		{"POST /sql/queries/control", changes, controlQuery},
+		{"POST /sql/views/drop", changes, dropView},
 		{"POST /sql/run", reads, runScript},
 	}
 }
@@ -91,9 +88,12 @@ func listSources(q *request) (any, error) {
 			all = append(all, sourceRow{name, kind, syntax.Spell(name)})
 		}
 	}
+
+	var notes []string
 	for _, kind := range []string{"stream", "table"} {
 		l, err := q.ask("SHOW " + kind + "s")
 		if err != nil && failure.From(err).Code == failure.CodeAuth {
+			notes = append(notes, "you may not list streams and tables")
 			break // topics can be queried without any right on the command topic
 		} else if err != nil {
 			return nil, err
@@ -102,20 +102,29 @@ func listSources(q *request) (any, error) {
 			add(kind, row["name"])
 		}
 	}
-	if views, err := q.ask("SHOW VIEWS"); err == nil { // ksqlDB has none
+
+	switch views, err := q.ask("SHOW VIEWS"); {
+	case err == nil:
 		for _, row := range views.rows {
 			add("view", row["name"])
 		}
+	case len(notes) == 0 && !errors.As(err, new(*syntax.Error)) && failure.From(err).Code != failure.CodeInput: // ksqlDB has none
+		notes = append(notes, missingNote("views", err))
 	}
 
 	// SHOW TOPICS would describe the topics one by one.
-	for _, name := range client.AllTopics(q.ctx, q.client) {
+	listed, err := q.client.Admin.ListTopicsWithInternal(q.ctx)
+	if err != nil {
+		notes = append(notes, missingNote("topics", err))
+	}
+	for _, name := range listed.Names() {
 		if !strings.HasPrefix(name, "_") && !topics.OfService(name) {
 			add("topic", name)
 		}
 	}
+
 	page, err := paginate(q, all)
-	return list{page, len(all)}, err
+	return partialList{list{page, len(all)}, notes}, err
 }
 
 // spelledName matches one name of SQL, plain or in backticks.
@@ -143,69 +152,4 @@ func listWords(q *request) (any, error) {
 		return nil, err
 	}
 	return map[string]any{"keywords": syntax.Keywords(), "functions": functions.rows}, nil
-}
-
-func listQueries(q *request) (any, error) {
-	l, err := q.ask("SHOW QUERIES")
-	if err != nil {
-		return nil, err
-	}
-	all := slices.DeleteFunc(l.rows, func(row map[string]string) bool { return !q.matches(row["id"], row["sink"], row["statement"]) })
-	page, err := paginate(q, all)
-
-	running, _, _ := groups.List(q.ctx, q.client) // the queries are shown without their groups too
-	details, unknown := queryDetails(q)
-	for _, row := range page {
-		row["group"] = groups.OfQuery(running, row["id"])
-		row["trouble"] = details[row["id"]].Trouble()
-		row["view"] = client.Deref(details[row["id"]].View).Name
-	}
-
-	result := partialList{list: list{page, len(all)}}
-	if unknown != nil {
-		result.Notes = []string{"it is unknown whether queries drop rows: " + health.ErrorText(unknown)}
-	}
-	return result, err
-}
-
-// queryDetails returns what the health check knows about each query, by id. The rows of SHOW QUERIES lack that.
-func queryDetails(q *request) (map[string]health.Query, error) {
-	url, web, err := q.sqlServer()
-	if err != nil {
-		return nil, err
-	}
-
-	all, err := health.ListQueries(q.ctx, web, url)
-	details := map[string]health.Query{}
-	for _, query := range all {
-		details[query.ID] = query
-	}
-	return details, err
-}
-
-func listViews(q *request) (any, error) {
-	url, web, err := q.sqlServer()
-	if err != nil {
-		return nil, err
-	}
-	all, err := health.ListViews(q.ctx, web, url)
-	if err != nil {
-		return nil, err
-	}
-
-	all = slices.DeleteFunc(all, func(v health.ViewDescription) bool { return !q.matches(v.Name, v.Statement) })
-	page, err := paginate(q, all)
-	return list{page, len(all)}, err
-}
-
-func controlQuery(q *request) (any, error) {
-	var body struct{ ID, Verb string }
-	if err := q.decode(&body); err != nil {
-		return nil, err
-	}
-	if !slices.Contains([]string{"PAUSE", "RESUME", "TERMINATE"}, body.Verb) {
-		return nil, failure.Invalid("verb: %q is not PAUSE, RESUME or TERMINATE", body.Verb)
-	}
-	_, err := q.ask(body.Verb + " " + types.Quote(body.ID))
-	return nil, err
 }

@@ -24,10 +24,12 @@ const (
 var errResultFull = errors.New("the result is too large")
 
 // sqlResult is the sqlclient.Receiver that sends the outcome of one statement to the page, as the events message, warning, columns
-// and rows.
+// and rows. The event complete follows if the statement has ended by itself, with all its rows.
 type sqlResult struct {
 	send sender
 	live bool
+	// hasBegun says that the statement has a result, and not only messages.
+	hasBegun bool
 
 	mu    sync.Mutex // guards what follows
 	batch resultBatch
@@ -85,6 +87,9 @@ func (r *sqlResult) collect(execute func() error) error {
 		r.Warn(fmt.Sprintf("The console has stopped the query after %s. Run the command for all of them.", humanize.Count(r.rows, "row")))
 		return nil
 	}
+	if err == nil && r.hasBegun {
+		r.emit("complete", nil)
+	}
 	return err
 }
 
@@ -114,6 +119,7 @@ func (r *sqlResult) Begin(columns []sqlclient.Column, live bool) bool {
 	}
 	r.mu.Lock()
 	r.live = live
+	r.hasBegun = true
 	r.mu.Unlock()
 	r.emit("columns", map[string]any{"columns": columns, "live": live})
 	return true

@@ -19,8 +19,8 @@ import (
 // an error before the error itself.
 func runScript(q *request) (any, error) {
 	var body struct {
-		SQL       string
-		Confirmed bool
+		SQL, Dialect string
+		Confirmed    bool
 	}
 	if err := q.decode(&body); err != nil {
 		return nil, err
@@ -30,10 +30,17 @@ func runScript(q *request) (any, error) {
 		return nil, err
 	}
 
+	if body.Dialect != "" {
+		if err := server.SetDialect(body.Dialect); err != nil {
+			return nil, failure.Input(err, "the dialect is invalid")
+		}
+	}
+
 	statements := syntax.SplitSeq(body.SQL)
-	count := 0
-	for range statements {
+	count, lastWord := 0, ""
+	for statement := range statements {
 		count++
+		lastWord = sqlclient.FirstWord(statement)
 	}
 	if count == 0 {
 		return nil, failure.Invalid("there is no statement to run")
@@ -57,6 +64,11 @@ func runScript(q *request) (any, error) {
 			}
 			_ = send("mistake", map[string]int{"line": at.Line, "column": at.Column}) // the browser may have gone
 			return err
+		}
+
+		if lastWord == "SET" || lastWord == "DEFINE" {
+			return send("warning", "The last "+lastWord+" has no effect, because it lasts only for this run. "+
+				"Put it before the statements that need it.")
 		}
 		return nil
 	}), nil

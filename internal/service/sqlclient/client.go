@@ -45,6 +45,12 @@ func New(url string, web *http.Client, timeout time.Duration) *Client {
 // Close closes the idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
+// SetDialect chooses the dialect of the statements that follow, as SET does.
+func (c *Client) SetDialect(dialect string) error {
+	_, err := c.state.Overrides.Set(settings.Dialect, dialect)
+	return err
+}
+
 // ParseOptions returns the options for parsing a statement with what SET and DEFINE have changed. The caller must not change
 // their variables.
 func (c *Client) ParseOptions() syntax.Options {

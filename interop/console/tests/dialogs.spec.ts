@@ -104,9 +104,9 @@ async function addDeadJob(klamm: Klamm): Promise<void> {
 
 const ofQueues: Use[] = [
   { source: 'queues/index', path: '/queues', button: 'Create queue', fill: { Name: 'emails' }, state: topicNames },
-  { source: 'queues/DeadJobs', path: '/queues', button: 'Retry the dead jobs of emails', arrange: addDeadJob, state: jobs },
+  { source: 'queues/Settle', path: '/queues', button: 'Retry all dead jobs of emails', arrange: addDeadJob, state: jobs },
   {
-    source: 'queues/DeadJobs', path: '/queues/emails', button: 'Discard job 0',
+    source: 'queues/Settle', path: '/queues/emails', button: 'Discard job 0',
     arrange: addDeadJob, answer: '-y', state: jobs,
   },
   { source: 'queues/index', path: '/queues', button: 'Pause emails', state: paused },
@@ -211,6 +211,10 @@ const ofServices: Use[] = [
   },
   { source: 'sql/Queries', path: '/sql/queries', button: 'Resume', state: queries },
   { source: 'sql/Queries', path: '/sql/queries', button: 'Terminate', state: queries },
+  {
+    source: 'sql/Views', path: '/sql/views', button: 'Drop ONE', state: output("klamm sql 'SHOW VIEWS'"),
+    arrange: output("klamm sql 'CREATE VIEW one AS SELECT 1 AS n'"),
+  },
   {
     source: 'sql/Workbench', path: '/sql', button: 'Run', state: output("klamm sql 'SHOW STREAMS'"),
     before: async (page) => {

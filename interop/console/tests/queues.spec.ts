@@ -1,4 +1,5 @@
 import { expect, inspect, test } from '../fixtures';
+import { killJobs, placesOfDead } from '../jobs';
 
 test('a queue is created, counts its jobs, and gets its dead ones again', async ({ page, klamm }) => {
   await page.goto(`${klamm.url}/queues`);
@@ -13,10 +14,10 @@ test('a queue is created, counts its jobs, and gets its dead ones again', async 
   klamm.run(['queue', 'send', 'emails'], 'a\nb\nc\nd');
   klamm.run(['queue', 'send', 'emails', '--delay', '1d'], 'e\nf');
   klamm.run(['queue', 'work', 'emails', '-n', '1', '--', 'sh', '-c', 'exit 65']);
-  await expect(cells).toHaveText(['emails', '3', '2', '0', '1', '0', 'No workerDead jobs', 'RetryPause']);
+  await expect(cells).toHaveText(['emails', '3', '2', '0', '1', '0', 'No workerDead jobs', 'Retry all deadPause']);
   await inspect(page, 'queues');
 
-  await page.getByRole('button', { name: 'Retry the dead jobs of emails' }).click();
+  await page.getByRole('button', { name: 'Retry all dead jobs of emails' }).click();
   await dialog.getByRole('button', { name: 'Retry' }).click();
   await expect(cells).toHaveText(['emails', '4', '2', '0', '0', '0', 'No worker', 'Pause']);
 
@@ -75,4 +76,38 @@ test("a queue's page has its settings, and its schedules with their runs", async
   await dialog.getByRole('button', { name: 'Add' }).click();
   await expect(dialog.getByText(/never occurs/)).toBeVisible();
   klamm.run(['queue', 'delete', 'reports', '-y']);
+});
+
+test('dead jobs are told apart, filtered, opened and chosen, also on a phone', { tag: '@long' }, async ({ page, klamm }) => {
+  const dialog = page.getByRole('dialog');
+  const rows = page.locator('.dead-jobs tbody tr');
+  const job = (i: number): string => JSON.stringify({ a: 'x'.repeat(300), middle: `m${i}m`, b: 'y'.repeat(300), last: i });
+  klamm.run(['queue', 'create', 'bills']);
+  await killJobs(klamm, 'bills', Array.from({ length: 101 }, (_, i) => job(i)), '--key', 'customer-7');
+
+  await page.goto(`${klamm.url}/queues/bills?page=2`);
+  await expect(rows).toHaveText([/customer-7.* … .*"last":100/]);
+  await inspect(page, 'dead-jobs-long');
+  await page.getByRole('button', { name: 'Discard job 0:100' }).click();
+  await dialog.getByRole('button', { name: 'Discard' }).click();
+  await expect(rows).toHaveCount(100);
+
+  await page.setViewportSize({ width: 390, height: 800 });
+  await page.getByLabel('Filter dead jobs').fill('7m"');
+  await expect(rows).toHaveCount(10);
+  await rows.first().scrollIntoViewIfNeeded();
+  await expect(rows.first().getByText('no such customer')).toBeInViewport({ ratio: 1 });
+  await expect(rows.first().getByRole('button', { name: 'Discard' })).toBeInViewport({ ratio: 1 });
+
+  await page.getByRole('button', { name: 'Show job 0:17' }).click();
+  await expect(dialog).toContainText('"middle": "m17m"');
+  await inspect(page, 'dead-job');
+  await dialog.getByRole('button', { name: 'Close' }).click();
+
+  await page.getByLabel('Select all 10 listed').check();
+  await page.getByLabel('0:17', { exact: true }).uncheck();
+  await page.getByRole('button', { name: 'Retry 9 selected' }).click();
+  await dialog.getByRole('button', { name: 'Retry' }).click();
+  await expect(rows).toHaveText([/0:17/]);
+  expect(placesOfDead(klamm, 'bills')).toHaveLength(91);
 });

@@ -1,21 +1,10 @@
 import { readFileSync } from 'node:fs';
 import type { Page } from '@playwright/test';
 import { expect, inspect, logIn, markup, shownCommand, test } from '../fixtures';
+import { runSQL } from '../jobs';
 
 const createOrders = `CREATE STREAM orders (id BIGINT, price DECIMAL(30, 2), \`${markup}\` STRING)
   WITH (kafka_topic = 'orders', partitions = 1, value_format = 'JSON');`;
-
-/** Typing over a selection would make Chromium copy its colour into a style, which the content policy blocks and reports. */
-async function clear(page: Page): Promise<void> {
-  await page.getByRole('textbox', { name: 'Statements' }).press('ControlOrMeta+a');
-  await page.keyboard.press('Delete');
-}
-
-async function run(page: Page, script: string): Promise<void> {
-  await clear(page);
-  await page.keyboard.insertText(script);
-  await page.getByRole('button', { name: 'Run', exact: true }).click();
-}
 
 async function exported(page: Page, button: string): Promise<string> {
   const [file] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: button }).click()]);
@@ -27,19 +16,19 @@ test('a query is completed, corrected, run and exported with all its digits', as
   const editor = page.getByRole('textbox', { name: 'Statements' });
   await expect(editor).toBeVisible();
   await inspect(page, 'sql-empty');
-  await run(page, `${createOrders}
+  await runSQL(page, `${createOrders}
     INSERT INTO orders VALUES (9007199254740993, 1.10, '=${markup.replaceAll("'", "''")}');
     INSERT INTO orders (id) VALUES (-2);`);
   await expect(page.getByLabel('Messages').locator('.status')).toHaveCount(3);
 
-  await clear(page);
+  await editor.press('ControlOrMeta+a');
   await editor.pressSequentially('SELECT * FROM ord');
   await page.getByRole('option', { name: /ORDERS/ }).click();
   await editor.pressSequentially(' WHERE pri');
   await expect(page.getByRole('option', { name: /price.*DECIMAL/ })).toBeVisible();
   await inspect(page, 'sql-completion');
 
-  await run(page, 'SELECT 1;\nSELECT id,\n  prise FROM orders');
+  await runSQL(page, 'SELECT 1;\nSELECT id,\n  prise FROM orders');
   await expect(page.getByRole('alert')).toContainText('Line 3, column 3');
   await expect(page.locator('.cm-mistake')).toHaveText('prise');
   await inspect(page, 'sql-mistake');
@@ -66,7 +55,7 @@ test('a push query keeps its newest rows, pauses on scrolling, and stops', {
   klamm.run(['sql', createOrders]);
   produce(0, 5000);
   await page.goto(`${klamm.url}/sql`);
-  await run(page, "SET 'auto.offset.reset' = 'earliest';\nSELECT id FROM orders EMIT CHANGES;");
+  await runSQL(page, "SET 'auto.offset.reset' = 'earliest';\nSELECT id FROM orders EMIT CHANGES;");
   await expect(page.getByText('5,000 rows, newest first; the newest 1,000 are kept')).toBeVisible();
   await expect(page.getByRole('cell').first()).toHaveText('4999');
   await inspect(page, 'sql-live');
@@ -98,7 +87,7 @@ test('a running query is paused and terminated, and DROP asks first', { tag: '@l
   await expect(page.getByText('No running queries yet')).toBeVisible();
 
   await page.getByRole('link', { name: 'Editor' }).click();
-  await run(page, 'DROP STREAM large');
+  await runSQL(page, 'DROP STREAM large');
   await expect(dialog).toContainText('On cluster');
   expect(klamm.run(['sql', 'SHOW STREAMS'])).toContain('LARGE');
   await dialog.getByRole('button', { name: 'Run' }).click();
@@ -125,7 +114,7 @@ test('a read-only console runs queries, and refuses changes', { tag: '@long' }, 
   await klamm.dev('--override=klamm.console.read.only=true');
   klamm.run(['sql', createOrders]);
   await page.goto(`${klamm.url}/sql`);
-  await run(page, "SELECT 'DROP' AS word; INSERT INTO orders (id) VALUES (1)");
+  await runSQL(page, "SELECT 'DROP' AS word; INSERT INTO orders (id) VALUES (1)");
   await expect(page.getByRole('cell')).toHaveText(['DROP']);
   await expect(page.getByRole('alert')).toContainText('read-only');
   expect(klamm.json(['sql', 'SELECT id FROM orders'])).toEqual([]);
@@ -145,7 +134,7 @@ test('the services get the login of the user, and decide by their rights', {
   await page.goto(`${klamm.url}/sql`);
   await logIn(page, 'reader', 'correct horse');
   await expect(page.getByLabel('Sources', { exact: true }).getByRole('button')).toHaveText([/open/]);
-  await run(page, 'SELECT word FROM open; SELECT word FROM closed');
+  await runSQL(page, 'SELECT word FROM open; SELECT word FROM closed');
   await expect(page.getByRole('alert')).toContainText('closed');
   await expect(page.getByRole('cell')).toHaveText(['open word']);
   await page.getByRole('link', { name: 'Schemas' }).click();
@@ -162,4 +151,11 @@ test('the services get the login of the user, and decide by their rights', {
   await page.goto(`${klamm.url}/connectors`);
   await expect(page.getByRole('heading', { name: 'No permission' })).toBeVisible();
   await inspect(page, 'connectors-forbidden');
+});
+
+test('a script says which results it leaves out, and that a last SET is lost', { tag: '@long' }, async ({ page, klamm }) => {
+  await page.goto(`${klamm.url}/sql`);
+  await runSQL(page, `${Array.from({ length: 12 }, (_, i) => `SELECT ${i};`).join('\n')} SET 'klamm.dialect' = 'ksql'`);
+  await expect(page.getByRole('note')).toContainText('leaves out the first 2 results');
+  await expect(page.getByLabel('Messages')).toContainText('The last SET has no effect');
 });

@@ -69,10 +69,35 @@ test('the names in a described topology stay text', { tag: '@long' }, async ({ p
   const inputs = [{ topic: 'orders', lag: '9007199254740993', lag_seconds: 90 }];
   const application = { group: markup, state: 'Stable', type: 'streams', lag: 0, members: [], internal_topics: [], topics: [] };
   await page.route('**/api/v1/application?*', (route) =>
-    route.fulfill({ json: { ...application, inputs, graph } }));
+    route.fulfill({ json: { ...application, inputs, graph, views: [] } }));
   await page.goto(`${klamm.url}/streams/${encodeURIComponent(markup)}`);
   await expect(page.getByRole('heading', { name: markup, level: 1 })).toBeVisible();
   await expect(page.locator('.store title')).toHaveText(markup);
   await expect(page.getByRole('table', { name: 'Inputs' })).toContainText('9,007,199,254,740,993');
   await inspect(page, 'streams-described');
+});
+
+test('a pool shows its views and their topics, and only a query that would start over is reset', {
+  tag: '@long',
+}, async ({ page, klamm }) => {
+  klamm.run(['produce', 'orders'], '{"region":"eu"}\n{"region":"eu"}');
+  const counts = 'AS SELECT region, count(*) AS n FROM orders GROUP BY region';
+  klamm.run(['sql', `CREATE MATERIALIZED VIEW first ${counts}; CREATE MATERIALIZED VIEW second ${counts};
+    CREATE TABLE whole ${counts}; SET 'auto.offset.reset' = 'latest'; CREATE TABLE recent ${counts}`]);
+
+  await page.goto(`${klamm.url}/streams`);
+  await expect(page.getByRole('row', { name: /POOL_first/ })).toContainText(/first and second/i);
+  await page.getByRole('link', { name: /POOL_first/ }).click();
+  await expect(page.getByRole('table', { name: 'Outputs' }).getByRole('link')).toHaveText([/first/i, /second/i]);
+  await expect(page.getByRole('table', { name: 'Inputs' }).getByRole('link')).toHaveText(['orders']);
+  await inspect(page, 'streams-pool');
+  await expect(page.getByText('read nothing')).toHaveCount(0);
+
+  for (const [name, text] of [[/POOL/, 'REBUILD'], [/recent/i, 'starts at the end'], [/whole/i, 'from the beginning']] as const) {
+    await page.goto(`${klamm.url}/streams`);
+    await page.getByRole('link', { name }).click();
+    await page.getByRole('button', { name: 'Reset' }).click();
+    await expect(page.getByRole('dialog')).toContainText(text);
+  }
+  await expect.poll(() => klamm.run(['sql', 'SELECT n FROM whole', '-o', 'jsonl'])).toMatch(/:2\}/);
 });

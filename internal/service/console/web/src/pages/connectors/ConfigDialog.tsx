@@ -5,14 +5,23 @@ import { plural } from '../../lib/format';
 import { href, navigate } from '../../lib/router';
 import { ActionDialog } from '../../ui/Action';
 import { Field, Select, TextArea, type Choices } from '../../ui/Field';
-import { Failure } from '../../ui/States';
+import { Failure, Notes } from '../../ui/States';
 import { Status } from '../../ui/Text';
+import { Changes } from './Changes';
 import { KeyField, type Definition } from './KeyField';
 import { classKey, shortClass, useConnectCommand, type Config } from './api';
+import { useDraft, useSecrets } from './useDraft';
 
 interface Problem {
   key: string;
   message: string;
+}
+
+/** What the worker has said about a configuration. */
+interface Review {
+  config: Config;
+  problems: Problem[];
+  warnings: string[];
 }
 
 interface Plugin {
@@ -68,73 +77,107 @@ function Paste({ onParsed }: { onParsed: (config: Config) => void }): ReactNode 
   );
 }
 
+interface ConfigDialogProps {
+  /** The current configuration of the connector to edit, and its version. */
+  stored?: Config;
+  version?: string;
+  onClose: () => void;
+}
+
 /** Creates a connector, or edits the stored configuration of one. A secret that is left masked keeps its value. */
-export function ConfigDialog({ stored, onClose }: { stored?: Config; onClose: () => void }): ReactNode {
+export function ConfigDialog({ stored, version, onClose }: ConfigDialogProps): ReactNode {
   const replace = stored !== undefined;
-  const [config, setConfig] = useState<Config>(stored ?? {});
-  const [problems, setProblems] = useState<Problem[]>();
+  const { config, set, load } = useDraft(stored ?? {});
+  const [review, setReview] = useState<Review>();
   const [error, setError] = useState<unknown>();
   const [pasting, setPasting] = useState(false);
   const command = useConnectCommand();
+
   const { name = '', [classKey]: plugin = '' } = config;
-  const plugins = useGet<Plugin[]>('/connector/plugins', {}, { enabled: !replace }).data ?? [];
-  const defined = useGet<Definition[]>('/connector/keys', { class: plugin }, { enabled: plugin !== '' }).data ?? [];
+  const plugins = useGet<Plugin[]>('/connector/plugins', {}, { enabled: !replace });
+  const definitions = useGet<Definition[]>('/connector/keys', { class: plugin }, { enabled: plugin !== '' });
+  const defined = definitions.data ?? [];
+
+  // A problem stays until its key changes. The verdict on the whole holds only for the very configuration that was checked.
+  const valueIn = (some: Config, key: string): string => (Object.hasOwn(some, key) ? (some[key] ?? '') : '');
+  const isSame = (key: string): boolean => review?.config[key] === config[key];
+  const isReviewed = JSON.stringify(review?.config) === JSON.stringify(config);
+  const isWhole = (key: string): boolean => key === '' || key === classKey;
+  const isOpen = ({ key }: Problem): boolean => (isWhole(key) ? isReviewed : isSame(classKey) && isSame(key));
+  const problems = review?.problems.filter(isOpen) ?? [];
+  const warnings = review && isReviewed ? review.warnings : [];
 
   const fixed = ['name', classKey];
-  const wanted = [...defined.filter((key) => key.required).map((key) => key.name), ...Object.keys(config), ...(problems ?? []).map(({ key }) => key)];
-  const keys = [...new Set(wanted)].filter((key) => key !== '' && !fixed.includes(key));
-
-  const valueOf = (key: string): string => (Object.hasOwn(config, key) ? (config[key] ?? '') : '');
+  const required = defined.filter((key) => key.required).map((key) => key.name);
+  const wanted = new Set([...required, ...Object.keys(config), ...problems.map(({ key }) => key)]);
+  const keys = [...wanted].filter((key) => key !== '' && !fixed.includes(key));
+  const isSecret = useSecrets(Object.fromEntries(keys.map((key) => [key, valueIn(config, key)])));
   const masked = replace && Object.values(config).some((value) => value.includes('[hidden]'));
-  const change = (next: Config, key: string): void => {
-    setConfig(next);
-    const others = problems?.filter((problem) => problem.key !== key && key !== classKey);
-    setProblems(others?.length ? others : undefined); // an empty list would claim that the change is valid
-  };
-  const set = (key: string, value: string): void => change({ ...config, [key]: value }, key);
-  const validate = async (): Promise<Problem[]> => {
+
+  const validate = async (): Promise<Review> => {
     setError(undefined);
-    const found = await post<Problem[]>('/connector/validate', { config, replace });
-    setProblems(found);
+    const found = { config, ...(await post<Omit<Review, 'config'>>('/connector/validate', { config, replace })) };
+    setReview(found);
     return found;
   };
-  const run = async (): Promise<string> => {
+
+  const run = async (seen: string): Promise<string> => {
     const found = await validate();
-    if (found.length > 0) throw new Error(`nothing was saved, because the configuration has ${plural(found.length, 'problem')}`);
-    await post('/connector/save', { config, replace });
+    if (found.problems.length > 0) {
+      throw new Error(`nothing was saved, because the configuration has ${plural(found.problems.length, 'problem')}`);
+    }
+
+    // A key that is ignored can make a connector copy far more than it should, so it must not start before the user knows. The texts
+    // are not compared, because that of an outage can differ each time.
+    if (found.warnings.length > warnings.length) {
+      throw new Error(`nothing was saved yet; check the ${plural(found.warnings.length, 'warning')} first`);
+    }
+
+    await post('/connector/save', { config, replace, seen });
     if (!replace) navigate(href(['connectors', name.trim()]));
     return `${replace ? 'Saved' : 'Created'} ${name}.`;
   };
+
+  const verb = replace ? 'Save' : 'Create';
+  const failure = error ?? plugins.error ?? definitions.error;
   return (
-    <ActionDialog title={replace ? `Edit ${name}` : 'Create a connector'} submit={replace ? 'Save' : 'Create'} wide run={run} onClose={onClose}
+    <ActionDialog title={replace ? `Edit ${name}` : 'Create a connector'} submit={warnings.length > 0 ? `${verb} anyway` : verb}
+      wide run={run} version={version} values={JSON.stringify(config)} onClose={onClose}
       command={command('create', [file], { replace })} disabled={plugin === ''}>
       {!replace && (
         <div className="row">
           <Field label="Name" required value={name} onChange={(value) => set('name', value)} />
-          <Select label="Plugin" value={plugin} choices={pluginChoices(plugins, plugin)} onChange={(value) => set(classKey, value)} />
+          <Select label="Plugin" value={plugin} choices={pluginChoices(plugins.data ?? [], plugin)}
+            onChange={(value) => set(classKey, value)} />
         </div>
       )}
-      {problems?.filter(({ key }) => !keys.includes(key)).map(({ message }) => <Failure key={message} error={message} />)}
       {keys.map((key) => (
-        <KeyField key={key} name={key} value={valueOf(key)} definition={defined.find((d) => d.name === key)}
-          problems={(problems ?? []).filter((problem) => problem.key === key).map(({ message }) => message)} onChange={(value) => set(key, value)}
-          onRemove={() => change(Object.fromEntries(Object.entries(config).filter(([other]) => other !== key)), key)} />
+        <KeyField key={key} name={key} value={valueIn(config, key)} definition={defined.find((d) => d.name === key)}
+          isSecret={isSecret(key) || definitions.isLoading}
+          problems={problems.filter((problem) => problem.key === key).map(({ message }) => message)}
+          onChange={(value) => set(key, value)} onRemove={() => set(key, undefined)} />
       ))}
       <div className="row">
-        <KeyAdder known={defined.filter((d) => !keys.includes(d.name) && !fixed.includes(d.name))} onAdd={(key) => set(key, valueOf(key))} />
+        <KeyAdder known={defined.filter((d) => !keys.includes(d.name) && !fixed.includes(d.name))}
+          onAdd={(key) => set(key, valueIn(config, key))} />
         {!replace && <button type="button" aria-pressed={pasting} onClick={() => setPasting(!pasting)}>Paste a file</button>}
         <button type="button" onClick={() => download(file, `${JSON.stringify(config, null, 2)}\n`)}>Download {file}</button>
         <button type="button" disabled={plugin === ''} onClick={() => void validate().catch(setError)}>Validate</button>
       </div>
       {pasting && (
         <Paste onParsed={(parsed) => {
-          change({ name, ...parsed }, classKey);
+          load({ name, ...parsed });
           setPasting(false);
         }} />
       )}
-      {error !== undefined && <Failure error={error} />}
-      {problems?.length === 0 && <output><Status tone="good">The configuration is valid.</Status></output>}
+      {problems.filter(({ key }) => !keys.includes(key)).map(({ message }) => <Failure key={message} error={message} />)}
+      {failure !== null && <Failure error={failure} />}
+      <Notes notes={warnings} />
+      {isReviewed && problems.length + warnings.length === 0 && (
+        <output><Status tone="good">The configuration is valid.</Status></output>
+      )}
       {masked && <small>A value with [hidden] keeps its secret if you leave it as it is.</small>}
+      {stored && <Changes stored={stored} />}
     </ActionDialog>
   );
 }

@@ -6,7 +6,7 @@ import { oneLine } from '../../lib/text';
 import { ActionButton } from '../../ui/Action';
 import { Command } from '../../ui/Command';
 import { Page, Section, Tabs } from '../../ui/Page';
-import { Empty, Loaded } from '../../ui/States';
+import { Empty, Loaded, Notes } from '../../ui/States';
 import { Stops } from '../../ui/Stops';
 import { Table, type Column } from '../../ui/Table';
 import { Code, Text } from '../../ui/Text';
@@ -31,7 +31,7 @@ function Tasks({ name, details }: { name: string; details: Details }): ReactNode
     { title: 'State', cell: (task) => <State state={task.state} retrying={Boolean(task.trace)} warned={Boolean(task.warnings)} /> },
     { title: 'Worker', cell: (task) => oneLine(task.worker_id) },
     { title: 'Progress', cell: progressOf },
-    { title: 'Actions', kind: 'actions', cell: (task) => <Control name={name} verb="restart" task={task.id} /> },
+    { title: 'Actions', kind: 'actions', cell: (task) => <Control name={name} details={details} verb="restart" task={task.id} /> },
   ];
   const topicColumn: Column<string> = {
     title: details.type === 'sink' ? 'Reads from' : 'Writes to',
@@ -48,6 +48,7 @@ function Tasks({ name, details }: { name: string; details: Details }): ReactNode
         <Section key={title} title={`Warnings of ${title}`}><Code text={warnings.join('\n')} /></Section>
       ))}
       {details.topics && <Table label="Topics" columns={[topicColumn]} rows={details.topics} rowKey={(topic) => topic} />}
+      <Notes notes={details.notes} />
       <Command line={command('status', [name])} />
     </>
   );
@@ -61,16 +62,19 @@ function Configuration({ config }: { config: Config }): ReactNode {
   return <Table label="Configuration" columns={columns} rows={Object.entries(config)} rowKey={([key]) => key} />;
 }
 
-function Summary({ details: { connector, tasks, type, config } }: { details: Details }): ReactNode {
+function Summary({ details: { connector, type, config, ...details } }: { details: Details }): ReactNode {
+  const tasks = details.tasks ?? [];
+  const jobs = [connector, ...tasks];
   return (
     <>
       <State
         state={connector.state}
-        failed={tasks?.some((task) => task.state === 'FAILED')}
-        retrying={tasks?.some((task) => task.trace)}
-        warned={tasks?.some((task) => task.warnings)}
+        failed={tasks.some((task) => task.state === 'FAILED')}
+        retrying={jobs.some((job) => job.trace)}
+        warned={jobs.some((job) => job.warnings)}
+        tasks={{ all: tasks.length, running: tasks.filter((task) => task.state === 'RUNNING').length }}
       />
-      {` · ${type} · ${oneLine(shortClass(config[classKey] ?? ''))} · ${plural(tasks?.length ?? 0, 'task')}`}
+      {` · ${type} · ${oneLine(shortClass(config[classKey] ?? ''))} · ${plural(tasks.length, 'task')}`}
     </>
   );
 }
@@ -83,14 +87,14 @@ export function Connector({ name, tab }: { name: string; tab?: string }): ReactN
   return (
     <Page
       title={name}
-      facts={details && <Summary details={details} />}
+      facts={details && (query.error ? 'Its state is unknown.' : <Summary details={details} />)}
       actions={details && (
         <>
-          <Control name={name} verb="delete" />
-          <Control name={name} verb="restart" />
-          <Control key={String(halted)} name={name} verb={halted ? 'resume' : 'pause'} />
+          <Control name={name} details={details} verb="delete" />
+          <Control name={name} details={details} verb="restart" />
+          <Control key={String(halted)} name={name} details={details} verb={halted ? 'resume' : 'pause'} />
           <ActionButton action="/connector/save" label="Edit" kind="primary">
-            {(close) => <ConfigDialog stored={{ ...details.config, name }} onClose={close} />}
+            {(close) => <ConfigDialog stored={{ ...details.config, name }} version={details.version} onClose={close} />}
           </ActionButton>
         </>
       )}

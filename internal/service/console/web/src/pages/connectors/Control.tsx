@@ -3,7 +3,8 @@ import { post } from '../../lib/api';
 import { href, navigate } from '../../lib/router';
 import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Checkbox } from '../../ui/Field';
-import { useConnectCommand } from './api';
+import { Changes } from './Changes';
+import { useConnectCommand, type Details } from './api';
 
 const verbs = {
   pause: { label: 'Pause', done: 'Paused', effect: 'Its tasks copy nothing until you resume it, and then go on where they were.' },
@@ -12,27 +13,32 @@ const verbs = {
   delete: { label: 'Delete', done: 'Deleted', effect: '' },
 };
 
+const deletionLoss = 'The connector and its configuration are deleted. Its offsets and topics stay. '
+  + 'Its secrets can stay in the config topic until that is compacted, and in backups.';
+
 interface ControlProps {
   name: string;
+  details: Details;
   verb: keyof typeof verbs;
   /** Restarts only this task. */
   task?: number;
 }
 
-function ControlDialog({ name, verb, task, onClose }: ControlProps & { onClose: () => void }): ReactNode {
+function ControlDialog({ name, details, verb, task, onClose }: ControlProps & { onClose: () => void }): ReactNode {
   const [failed, setFailed] = useState(false);
   const command = useConnectCommand();
   const { label, done, effect } = verbs[verb];
   const what = task === undefined ? name : `task ${task} of ${name}`;
-  const run = async (): Promise<string> => {
-    await post('/connector/control', { name, verb, failed, task });
+  const run = async (seen: string): Promise<string> => {
+    await post('/connector/control', { name, verb, failed, task, seen });
     if (verb === 'delete') navigate(href(['connectors']));
     return `${done} ${what}.`;
   };
   return (
-    <ActionDialog title={`${label} ${what}`} submit={label} run={run} onClose={onClose}
+    <ActionDialog title={`${label} ${what}`} submit={label} run={run} version={details.version} onClose={onClose}
       command={command(verb, [name], { failed, task, confirm: verb === 'delete' && name })}
-      loss={verb === 'delete' ? 'The configuration of the connector is lost, with its secrets. Its offsets and topics stay.' : undefined}>
+      loss={verb === 'delete' ? deletionLoss : undefined}>
+      <Changes stored={details.config} />
       {effect !== '' && <p>{effect}</p>}
       {verb === 'restart' && task === undefined && <Checkbox label="Only what has failed" checked={failed} onChange={setFailed} />}
     </ActionDialog>

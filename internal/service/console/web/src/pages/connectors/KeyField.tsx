@@ -17,14 +17,17 @@ interface KeyFieldProps {
   name: string;
   value: string;
   definition?: Definition;
+  /** Whether the server would hide the value although the plugin does not define it as a password. */
+  isSecret: boolean;
   problems: string[];
   onChange: (value: string) => void;
   onRemove: () => void;
 }
 
 /** The value of one key of a connector, with its documentation and its problems. */
-export function KeyField({ name, value, definition, problems, onChange, onRemove }: KeyFieldProps): ReactNode {
+export function KeyField({ name, value, definition, isSecret, problems, onChange, onRemove }: KeyFieldProps): ReactNode {
   const id = useId();
+  const isMasked = (isSecret || definition?.type === 'PASSWORD') && value !== '[hidden]';
   const shared = {
     id,
     value,
@@ -38,7 +41,7 @@ export function KeyField({ name, value, definition, problems, onChange, onRemove
       <label className="mono" htmlFor={id}>{oneLine(name)}</label>
       <div className="field">
         {/* An input would drop the line breaks of a query or a certificate. */}
-        <textarea {...shared} className={definition?.type === 'PASSWORD' && value !== '[hidden]' ? 'secret' : undefined}
+        <textarea {...shared} className={isMasked ? 'secret' : undefined}
           rows={Math.min(value.split('\n').length, 6)} onChange={(event) => onChange(event.target.value)} />
         <div id={`${id}-notes`} className="field">
           {problems.map((problem) => <Status key={problem} tone="error">{visible(problem)}</Status>)}

@@ -2,7 +2,6 @@ import type { ReactNode } from 'react';
 import { Status, type Tone } from '../../ui/Text';
 
 const states: Record<string, [Tone, string]> = {
-  RUNNING: ['good', 'Running'],
   PAUSED: ['muted', 'Paused'],
   STOPPED: ['muted', 'Stopped'],
   FAILED: ['error', 'Failed'],
@@ -15,13 +14,20 @@ interface StateProps {
   failed?: boolean;
   retrying?: boolean;
   warned?: boolean;
+  /** How many tasks a connector has, and how many of them run. */
+  tasks?: { all: number; running: number };
 }
 
-/** The state of a connector or a task. One that runs does not look well while a task has failed, retries or has warnings. */
-export function State({ state, failed, retrying, warned }: StateProps): ReactNode {
-  if (state === 'RUNNING' && failed) return <Status tone="error">Task failed</Status>;
-  if (state === 'RUNNING' && retrying) return <Status tone="warning">Retrying</Status>;
-  if (state === 'RUNNING' && warned) return <Status tone="warning">Running with warnings</Status>;
-  const [tone, word] = states[state] ?? ['muted', state || 'Starting'];
-  return <Status tone={tone}>{word}</Status>;
+/** The state of a connector or a task. It is green only while everything runs, without an error or a warning. */
+export function State({ state, failed, retrying, warned, tasks }: StateProps): ReactNode {
+  if (state !== 'RUNNING') {
+    const [tone, word] = states[state] ?? ['muted', state || 'Starting'];
+    return <Status tone={tone}>{word}</Status>;
+  }
+
+  if (failed) return <Status tone="error">Task failed</Status>;
+  if (retrying) return <Status tone="warning">Retrying</Status>;
+  if (tasks && tasks.running < tasks.all) return <Status tone="warning">Waiting for tasks</Status>;
+  if (warned) return <Status tone="warning">Running with warnings</Status>;
+  return tasks?.all === 0 ? <Status tone="muted">Idle</Status> : <Status tone="good">Running</Status>;
 }

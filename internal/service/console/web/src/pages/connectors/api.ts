@@ -26,6 +26,9 @@ export interface Details {
   tasks: Task[] | null;
   topics: string[] | null;
   config: Config;
+  /** That of the configuration. */
+  version: string;
+  notes?: string[];
   /** Why the connector runs in Java. Others lack it. */
   runtime_reason?: string;
 }

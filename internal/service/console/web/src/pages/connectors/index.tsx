@@ -33,7 +33,8 @@ const columns: Column<Row>[] = [
   {
     title: 'State',
     cell: (row) => (
-      <State state={row.state} failed={row.failed > 0} retrying={row.retrying > 0} warned={row.warnings > 0} />
+      <State state={row.state} failed={row.failed > 0} retrying={row.retrying > 0 || row.error !== ''}
+        warned={row.warnings > 0} tasks={{ all: row.tasks, running: row.running }} />
     ),
   },
   { title: 'Type', cell: (row) => (row.runtime === 'java' ? `${row.type}, in Java` : row.type) },
@@ -81,5 +82,5 @@ function Connectors(): ReactNode {
 
 /** The connectors of the Connect worker, or one of them. */
 export default function ConnectorsPage({ path: [name, tab] }: PageProps): ReactNode {
-  return name === undefined ? <Connectors /> : <Connector name={name} tab={tab} />;
+  return name === undefined ? <Connectors /> : <Connector key={name} name={name} tab={tab} />;
 }

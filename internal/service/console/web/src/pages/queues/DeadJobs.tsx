@@ -1,111 +1,115 @@
-import type { ReactNode } from 'react';
-import { apiURL, useGet } from '../../lib/api';
-import { klamm } from '../../lib/command';
-import { readEvents } from '../../lib/events';
-import { count, plural, time } from '../../lib/format';
-import { ActionButton, ActionDialog } from '../../ui/Action';
+import { useState, type ReactNode } from 'react';
+import { useGet, type List } from '../../lib/api';
+import { useSettled } from '../../lib/debounce';
+import { count, timeToSecond } from '../../lib/format';
+import { Checkbox } from '../../ui/Field';
 import { Section } from '../../ui/Page';
-import { Empty, Loaded } from '../../ui/States';
-import { Pager, Table, useListParams, type Column } from '../../ui/Table';
-import { Status, Text } from '../../ui/Text';
+import { Empty, Loaded, Notes } from '../../ui/States';
+import { Filter, Pager, Table, useListParams, type Column } from '../../ui/Table';
+import { Text } from '../../ui/Text';
+import type { Excerpt } from '../topics/topic';
+import { DeadJobDialog, attemptsOf, type DeadJob } from './DeadJob';
+import { Settle } from './Settle';
+import './queues.css';
 
-interface DeadJob {
-  id: string;
-  place: string;
-  died_at: number;
-  attempts: number;
-  reason: string;
-  value: string;
-}
+type Listed = List<DeadJob> & { version: string };
 
-/** One dead job of a queue, or without a place all of them. */
-interface Choice {
-  name: string;
-  place?: string;
-  onClose: () => void;
-}
-
-/** Retries or discards dead jobs, and returns their number. */
-async function settle(path: string, name: string, place: string | undefined): Promise<number> {
-  const selection = place === undefined ? { all: true } : { ids: [place] };
-  let found = 0;
-  await readEvents(apiURL(path), { name, ...selection }, new AbortController().signal, (_, data) => {
-    found = (data as { found: number }).found;
-  });
-  return found;
-}
-
-/** Moves dead jobs back into their queue. */
-export function RetryDialog({ name, place, onClose }: Choice): ReactNode {
-  const places = place === undefined ? [] : [place];
-  const run = async (): Promise<string> =>
-    `Moved ${plural(await settle('/queue/retry', name, place), 'dead job')} back to ${name}.`;
-
+function Shortened({ part, tail }: { part: Excerpt | null; tail?: string }): ReactNode {
   return (
-    <ActionDialog title={`Retry ${place === undefined ? 'the dead jobs' : `job ${place}`} of ${name}`} submit="Retry" run={run}
-      onClose={onClose} command={klamm('queue retry', [name, ...places])}>
-      <p>A job that is retried goes to the end of the queue, and has all its attempts again.</p>
-    </ActionDialog>
+    <span className="mono">
+      {part?.hex && <><span className="tag">hex</span> </>}
+      <Text value={part?.text} />
+      {part?.cut && <span className="muted"> … </span>}
+      {tail && <Text value={tail} />}
+    </span>
   );
 }
 
-function DiscardDialog({ name, place, onClose }: Choice): ReactNode {
-  const places = place === undefined ? [] : [place];
-  const run = async (): Promise<string> => `Discarded ${plural(await settle('/queue/discard', name, place), 'dead job')}.`;
+/** The jobs that match the filter. A ticked job counts only while it is among them. */
+function JobTable({ queue, jobs: { items, version } }: { queue: string; jobs: Listed }): ReactNode {
+  const { offset, limit } = useListParams();
+  const [ticked, setTicked] = useState(new Set<string>());
+  const [opened, setOpened] = useState<DeadJob>();
 
-  return (
-    <ActionDialog title={`Discard ${place === undefined ? 'the dead jobs' : `job ${place}`} of ${name}`} submit="Discard" run={run}
-      onClose={onClose} command={klamm('queue discard', [name, ...places], { all: place === undefined })}
-      confirm={place === undefined ? name : undefined}
-      loss={place === undefined ? 'All dead jobs are deleted for good.' : 'The job is deleted for good.'} />
-  );
-}
+  const listed = items.map((job) => job.place);
+  const places = listed.filter((place) => ticked.has(place));
+  const toggle = (place: string): void => {
+    const next = new Set(ticked);
+    if (!next.delete(place)) next.add(place);
+    setTicked(next);
+  };
 
-function Buttons({ name, place }: Omit<Choice, 'onClose'>): ReactNode {
-  const one = place !== undefined;
+  const columns: Column<DeadJob>[] = [
+    {
+      title: 'Place',
+      kind: 'code',
+      hint: 'The partition and the offset at which it died',
+      cell: ({ place }) => <Checkbox label={place} checked={ticked.has(place)} onChange={() => toggle(place)} />,
+    },
+    { title: 'Key', kind: 'text', cell: (job) => <Shortened part={job.key} /> },
+    { title: 'Job', kind: 'text', cell: (job) => <Shortened part={job.value} tail={job.tail} /> },
+    { title: 'Reason', kind: 'text', cell: (job) => <Text value={job.reason} /> },
+    { title: 'Died', cell: (job) => timeToSecond(job.died_at) },
+    { title: 'Attempts', kind: 'number', cell: attemptsOf },
+    {
+      title: 'Actions',
+      kind: 'actions',
+      cell: (job) => (
+        <>
+          <button type="button" className="small" aria-label={`Show job ${job.place}`} onClick={() => setOpened(job)}>Show</button>
+          {(['Retry', 'Discard'] as const).map((verb) => (
+            <Settle key={verb} queue={queue} verb={verb} chosen={{ places: [job.place], version }}
+              label={verb} name={`${verb} job ${job.place}`} kind="small" />
+          ))}
+        </>
+      ),
+    },
+  ];
+
   return (
     <>
-      <ActionButton action="/queue/retry" on={name} label={one ? 'Retry' : 'Retry all'}
-        name={one ? `Retry job ${place}` : undefined} kind={one ? 'small' : 'primary'}>
-        {(close) => <RetryDialog name={name} place={place} onClose={close} />}
-      </ActionButton>
-      <ActionButton action="/queue/discard" on={name} label={one ? 'Discard' : 'Discard all'}
-        name={one ? `Discard job ${place}` : undefined} kind={one ? 'small' : 'danger'}>
-        {(close) => <DiscardDialog name={name} place={place} onClose={close} />}
-      </ActionButton>
+      <div className="row selection">
+        <Checkbox label={`Select all ${count(listed.length)} listed`} checked={places.length === listed.length}
+          onChange={(checked) => setTicked(new Set(checked ? listed : []))} />
+        {places.length > 0 && (['Retry', 'Discard'] as const).map((verb) => (
+          <Settle key={verb} queue={queue} verb={verb} chosen={{ places, version }}
+            label={`${verb} ${count(places.length)} selected`} />
+        ))}
+      </div>
+      <div className="dead-jobs">
+        <Table label="Dead jobs" columns={columns} rows={items.slice(offset, offset + limit)}
+          rowKey={(job) => `${job.place} ${job.died_at}`} />
+      </div>
+      <Pager total={items.length} />
+      {opened && <DeadJobDialog queue={queue} job={opened} onClose={() => setOpened(undefined)} />}
     </>
   );
 }
 
-function columnsOf(name: string): Column<DeadJob>[] {
-  return [
-    { title: 'Place', kind: 'code', cell: (job) => job.place, hint: 'The partition and the offset at which it died' },
-    { title: 'Id', kind: 'code', cell: (job) => <Text value={job.id} /> },
-    { title: 'Died', cell: (job) => time(job.died_at) },
-    { title: 'Attempts', kind: 'number', cell: (job) => count(job.attempts) },
-    { title: 'Reason', kind: 'text', cell: (job) => <Text value={job.reason} /> },
-    { title: 'Job', kind: 'text', cell: (job) => <Text value={job.value} />, hint: 'The beginning of its value' },
-    { title: 'Actions', kind: 'actions', cell: (job) => <Buttons name={name} place={job.place} /> },
-  ];
-}
-
 /** The dead jobs of a queue. */
 export function DeadJobs({ name }: { name: string }): ReactNode {
-  const { offset, limit } = useListParams();
-  const jobs = useGet<{ items: DeadJob[]; more: boolean }>('/queue/dead', { name }, { every: 10_000 });
-  const total = jobs.data?.items.length ?? 0;
+  const filter = useSettled(useListParams().filter); // each search reads all of them
+  const jobs = useGet<Listed>('/queue/dead', { name, filter }, { keep: true, every: 10_000 });
+
+  // Beside a filter, "all" would seem to mean the jobs that match.
+  const onAll = filter === '' && Boolean(jobs.data?.total) && (
+    <>
+      <Settle queue={name} verb="Retry" label="Retry all" kind="primary" />
+      <Settle queue={name} verb="Discard" label="Discard all" kind="danger" />
+    </>
+  );
 
   return (
-    <Section title="Dead jobs" actions={total > 0 && <Buttons name={name} />}>
+    <Section title="Dead jobs" actions={onAll}>
       <Loaded query={jobs}>
-        {({ items, more }) => (total === 0 ? <Empty title="No dead jobs" /> : (
+        {(listed) => (
           <>
-            {more && <Status tone="warning">There are more, which klamm queue dead -n 0 lists.</Status>}
-            <Table label="Dead jobs" columns={columnsOf(name)} rows={items.slice(offset, offset + limit)}
-              rowKey={(job) => `${job.place} ${job.died_at}`} />
-            <Pager total={total} />
+            {(listed.total > 0 || filter !== '' || jobs.isPlaceholderData) && <div className="row"><Filter label="Filter dead jobs" /></div>}
+            <Notes notes={listed.notes} />
+            {listed.total > 0 && <JobTable key={listed.version} queue={name} jobs={listed} />}
+            {listed.total === 0 && <Empty title={filter === '' ? 'No dead jobs' : 'No dead job matches the filter'} />}
           </>
-        ))}
+        )}
       </Loaded>
     </Section>
   );

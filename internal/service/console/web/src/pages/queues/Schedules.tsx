@@ -8,7 +8,7 @@ import { Field, TextArea } from '../../ui/Field';
 import { Section } from '../../ui/Page';
 import { Empty, Loaded } from '../../ui/States';
 import { Table, type Column } from '../../ui/Table';
-import { Status, Text } from '../../ui/Text';
+import { Facts, Status, Text } from '../../ui/Text';
 
 interface Schedule {
   queue: string;
@@ -18,6 +18,7 @@ interface Schedule {
   next_run_time: string | null;
   last_run_time: string | null;
   value: string | null;
+  version: string;
 }
 
 function AddDialog({ queue, onClose }: { queue: string; onClose: () => void }): ReactNode {
@@ -28,7 +29,7 @@ function AddDialog({ queue, onClose }: { queue: string; onClose: () => void }): 
   const [ttl, setTTL] = useState('');
 
   const schedule = name.trim();
-  const flags = { cron: cron.trim(), zone: zone.trim(), ttl: ttl.trim(), value };
+  const flags = { cron: cron.trim(), zone: zone.trim(), ttl: ttl.replace(/\s+(?=[a-z])/g, '').trim(), value }; // pages print 15 min
   const run = async (): Promise<string> => {
     const added = await post<{ next_run_time: string }>('/queue/schedule/add', { name: queue, schedule, ...flags });
     return `Added ${schedule}. Its next run is at ${time(added.next_run_time)}.`;
@@ -48,15 +49,23 @@ function AddDialog({ queue, onClose }: { queue: string; onClose: () => void }): 
   );
 }
 
-function RemoveDialog({ schedule: { queue, name }, onClose }: { schedule: Schedule; onClose: () => void }): ReactNode {
-  const run = async (): Promise<string> => {
-    await post('/queue/schedule/remove', { name: queue, schedule: name });
+function RemoveDialog({ schedule, onClose }: { schedule: Schedule; onClose: () => void }): ReactNode {
+  const { queue, name } = schedule;
+  const run = async (seen: string): Promise<string> => {
+    await post('/queue/schedule/remove', { name: queue, schedule: name, seen });
     return `Removed ${name}.`;
   };
 
   return (
-    <ActionDialog title={`Remove schedule ${name} from ${queue}`} submit="Remove" run={run} onClose={onClose}
-      command={klamm('queue schedule remove', [queue, name])} loss="It sends no more jobs. Those that it has sent stay." />
+    <ActionDialog title={`Remove schedule ${name} from ${queue}`} submit="Remove" run={run} version={schedule.version}
+      onClose={onClose} command={klamm('queue schedule remove', [queue, name])}
+      loss="It sends no more jobs. Those that it has sent stay.">
+      <Facts items={[
+        ['Cron', <Text key="cron" value={schedule.cron} />],
+        ['Zone', <Text key="zone" value={schedule.zone} />],
+        ['Job', <Text key="job" value={schedule.value} />],
+      ]} />
+    </ActionDialog>
   );
 }
 

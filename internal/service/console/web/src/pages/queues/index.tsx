@@ -1,18 +1,19 @@
 import { useState, type ReactNode } from 'react';
 import { post, useGet, type List } from '../../lib/api';
 import { klamm } from '../../lib/command';
-import { count, duration, plural, unknown } from '../../lib/format';
+import { count, plural, unknown } from '../../lib/format';
 import { Link, href } from '../../lib/router';
 import { visible } from '../../lib/text';
 import type { PageProps } from '../../shell/sections';
 import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Field } from '../../ui/Field';
 import { Page } from '../../ui/Page';
-import { Empty, Loaded } from '../../ui/States';
+import { Empty, Loaded, Notes } from '../../ui/States';
 import { Filter, Pager, Table, useListParams, type Column } from '../../ui/Table';
 import { Status, Text } from '../../ui/Text';
-import { DeadJobs, RetryDialog } from './DeadJobs';
+import { DeadJobs } from './DeadJobs';
 import { Schedules } from './Schedules';
+import { Settle } from './Settle';
 
 interface Queue {
   queue: string;
@@ -74,7 +75,7 @@ function State({ queue }: { queue: Queue }): ReactNode {
     <span className="row">
       {queue.paused && <Status tone="muted">Paused</Status>}
       {lacksWorker && <Status tone={queue.waiting ? 'warning' : 'muted'}>No worker</Status>}
-      {Boolean(queue.dead) && <Status tone="warning">Dead jobs</Status>}
+      {Boolean(queue.dead) && <Link to={href(['queues', queue.queue])}><Status tone="warning">Dead jobs</Status></Link>}
     </span>
   );
 }
@@ -85,9 +86,7 @@ function Actions({ queue }: { queue: Queue }): ReactNode {
   return (
     <>
       {Boolean(queue.dead) && (
-        <ActionButton action="/queue/retry" on={name} label="Retry" name={`Retry the dead jobs of ${name}`} kind="small">
-          {(close) => <RetryDialog name={name} onClose={close} />}
-        </ActionButton>
+        <Settle queue={name} verb="Retry" label="Retry all dead" name={`Retry all dead jobs of ${name}`} kind="small" />
       )}
       {queue.paused ? (
         <ActionButton action="/queue/resume" on={name} label="Resume" name={`Resume ${name}`} kind="small">
@@ -108,8 +107,8 @@ const columns: Column<Queue>[] = [
   { title: 'Delayed', kind: 'number', cell: (q) => amount(q.delayed, ['topics', q.delay_topic], q.estimated) },
   { title: 'Running', kind: 'number', cell: (q) => amount(q.running, ['groups', q.queue]) },
   { title: 'Dead', kind: 'number', cell: (q) => amount(q.dead, ['queues', q.queue]) },
-  { title: 'Workers', kind: 'number', cell: (q) => amount(q.workers, ['groups', q.queue]) },
-  { title: 'State', cell: (q) => q.waiting !== null && <State queue={q} /> },
+  { title: 'Workers', kind: 'number', cell: (q) => amount(q.waiting === null && q.workers === 0 ? null : q.workers, ['groups', q.queue]) },
+  { title: 'State', cell: (q) => (q.waiting === null ? unknown : <State queue={q} />) },
   { title: 'Actions', kind: 'actions', cell: (q) => <Actions queue={q} /> },
 ];
 
@@ -145,8 +144,14 @@ function QueueList(): ReactNode {
   );
 }
 
+/** Returns a setting in the largest unit that needs no rounding, so that it means the same when it is copied into a field. */
+function length(millis: number): string {
+  const units: [number, string][] = [[86_400_000, 'd'], [3_600_000, 'h'], [60_000, 'min'], [1000, 's']];
+  const [size, unit] = units.find(([one]) => millis % one === 0) ?? [1, 'ms'];
+  return millis > 0 ? `${millis / size} ${unit}` : 'off';
+}
+
 function factsOf(queue: Queue): string {
-  const length = (millis: number): string => (millis > 0 ? duration(millis / 1000) : 'off');
   return [
     `${count(queue.waiting)} waiting`,
     `${count(queue.delayed)} delayed`,
@@ -161,6 +166,7 @@ function QueuePage({ name }: { name: string }): ReactNode {
   const queue = useGet<Queue>('/queue', { name }, { every: 5000 });
   return (
     <Page title={name} facts={queue.data && factsOf(queue.data)} actions={<Link to={href(['topics', name])}>Its topic</Link>}>
+      <Notes notes={queue.data?.problems} />
       <Schedules name={name} />
       <DeadJobs name={name} />
     </Page>
@@ -169,5 +175,5 @@ function QueuePage({ name }: { name: string }): ReactNode {
 
 /** The job queues with the numbers of their jobs, or the schedules and the dead jobs of one. */
 export default function Queues({ path: [name] }: PageProps): ReactNode {
-  return name === undefined ? <QueueList /> : <QueuePage name={name} />;
+  return name === undefined ? <QueueList /> : <QueuePage key={name} name={name} />;
 }

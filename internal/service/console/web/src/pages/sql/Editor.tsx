@@ -64,6 +64,14 @@ const mistakes = StateField.define<DecorationSet>({
   provide: (field) => EditorView.decorations.from(field),
 });
 
+/** Types over a selection. Chromium would copy its colour into an inline style, which the content policy blocks and reports. */
+function replaceSelection({ inputType, data }: InputEvent, view: EditorView): boolean {
+  if (inputType !== 'insertText' || data === null || view.state.selection.main.empty) return false;
+
+  view.dispatch(view.state.replaceSelection(data), { userEvent: 'input.type', scrollIntoView: true });
+  return true;
+}
+
 function extensions(onChange: (text: string) => void, onRun: () => void): Extension {
   const run = (): boolean => {
     onRun();
@@ -75,6 +83,7 @@ function extensions(onChange: (text: string) => void, onRun: () => void): Extens
     EditorView.updateListener.of((update) => {
       if (update.docChanged) onChange(update.state.doc.toString());
     }),
+    EditorView.domEventHandlers({ beforeinput: replaceSelection }),
     keymap.of([{ key: 'Mod-Enter', run }, ...defaultKeymap, ...historyKeymap]),
     autocompletion({ override: [complete], icons: false, maxRenderedOptions: 10 }),
     placeholder('Type a statement, such as SELECT * FROM orders EMIT CHANGES;'),

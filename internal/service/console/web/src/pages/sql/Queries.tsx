@@ -6,10 +6,10 @@ import { ActionButton, ActionDialog } from '../../ui/Action';
 import type { Cause } from '../../ui/Explanation';
 import { Empty, Loaded, Notes } from '../../ui/States';
 import { Filter, Pager, Table, useListParams, type Column } from '../../ui/Table';
-import { Status, Text, type Tone } from '../../ui/Text';
+import { Code, Status, Text, type Tone } from '../../ui/Text';
 import { useVerdicts, type Found } from '../groups/Verdict';
 import { Running } from '../streams/State';
-import { useSQLCommand } from './api';
+import { quoted, useSQLCommand } from './api';
 
 interface Row {
   id: string;
@@ -24,6 +24,7 @@ interface Row {
   group: string;
   /** The materialized view that it keeps, or ''. */
   view: string;
+  version: string;
 }
 
 const states: Record<string, [Tone, string]> = { PAUSED: ['muted', 'Paused'], ERROR: ['error', 'Failed'] };
@@ -36,17 +37,18 @@ const effects = {
 
 function Control({ row, verb }: { row: Row; verb: keyof typeof effects }): ReactNode {
   const command = useSQLCommand();
-  const run = async (): Promise<string> => {
-    await post('/sql/queries/control', { id: row.id, verb: verb.toUpperCase() });
+  const run = async (seen: string): Promise<string> => {
+    await post('/sql/queries/control', { id: row.id, verb: verb.toUpperCase(), seen });
     return `${verb}d ${row.id}.`;
   };
   return (
     <ActionButton action="/sql/queries/control" on={row.topic}
       label={verb} name={`${verb} ${oneLine(row.id)}`} kind="small">
       {(close) => (
-        <ActionDialog title={`${verb} ${row.id}`} submit={verb} run={run} onClose={close}
-          command={command(`${verb.toUpperCase()} \`${row.id.replaceAll('`', '``')}\``)}
+        <ActionDialog title={`${verb} ${row.id}`} submit={verb} run={run} version={row.version} onClose={close}
+          command={command(`${verb.toUpperCase()} ${quoted(row.id)}`)}
           loss={verb === 'Terminate' ? `The query ends for good, and its state is deleted. ${row.sink} keeps its rows, but gets no more from it.` : undefined}>
+          <Code text={row.statement} />
           {effects[verb] !== '' && <p>{effects[verb]}</p>}
         </ActionDialog>
       )}
@@ -69,7 +71,7 @@ function State({ row }: { row: Judged }): ReactNode {
 }
 
 const columns: Column<Judged>[] = [
-  { title: 'Query', cell: (row) => <Link to={href(['sql'], { q: `EXPLAIN \`${row.id.replaceAll('`', '``')}\`;` })}><Text value={row.id} /></Link> },
+  { title: 'Query', cell: (row) => <Link to={href(['sql'], { q: `EXPLAIN ${quoted(row.id)};` })}><Text value={row.id} /></Link> },
   { title: 'State', cell: (row) => <State row={row} /> },
   { title: 'Graph', cell: (row) => row.group !== '' && <Link to={href(['streams', row.group])}>Operators</Link> },
   { title: 'Writes to', cell: (row) => <Link to={href(['topics', row.topic])}><Text value={row.topic} /></Link> },
@@ -78,7 +80,7 @@ const columns: Column<Judged>[] = [
     kind: 'text',
     cell: (row) => (
       <>
-        <p className="mono"><Text value={row.statement.replace(/\s*\n\s*/g, ' ')} /></p>
+        <p className="mono"><Text value={row.statement} /></p>
         {row.error !== '' && <Status tone="error">{oneLine(row.error)}</Status>}
         {row.state === 'RUNNING' && row.verdict?.state === 'stuck' && (
           <p><Status tone="error">{stallReason(row.verdict)}</Status></p>

@@ -5,7 +5,7 @@ import { indentJSON, oneLine } from '../../lib/text';
 import { CopyButton } from '../../ui/Command';
 import { Dialog } from '../../ui/Dialog';
 import { Code, Status, Text } from '../../ui/Text';
-import { asCSV, asJSONLines, plain, type Rows } from './result';
+import { asCSV, asJSONLines, fileName, plain, type Rows } from './result';
 
 const rowsAtOnce = 100;
 const previewCharacters = 200;
@@ -28,6 +28,7 @@ export function Result({ result, running }: { result: Rows; running: boolean }):
   const { columns, live } = result;
   const rows = live ? shown.rows.slice(-limit).toReversed() : shown.rows.slice(0, limit);
   const kinds = columns.map(({ type }) => (numeric.test(type) ? 'code number' : 'code'));
+  const isCut = !running && !live && !result.hasEnded;
   const kept = result.rows.length < result.total ? `; the newest ${count(result.rows.length)} are kept` : '';
   const resume = (): void => {
     setPaused(undefined);
@@ -39,10 +40,11 @@ export function Result({ result, running }: { result: Rows; running: boolean }):
       <div className="row">
         {live && running && <Status tone={paused ? 'muted' : 'good'}>{paused ? 'Paused' : 'Live'}</Status>}
         <span className="muted">{plural(result.total, 'row')}{live && ', newest first'}{kept}</span>
+        {isCut && <Status tone="warning">Incomplete</Status>}
         {result.total > shown.total && <button type="button" className="small" onClick={resume}>Show {plural(result.total - shown.total, 'new row')}</button>}
         <span className="grow" />
-        <button type="button" className="small" title={csvNote} onClick={() => download('result.csv', asCSV(result))}>Export CSV</button>
-        <button type="button" className="small" onClick={() => download('result.jsonl', asJSONLines(result))}>Export JSON Lines</button>
+        <button type="button" className="small" title={csvNote} onClick={() => download(fileName(result, 'csv'), asCSV(result))}>Export CSV</button>
+        <button type="button" className="small" onClick={() => download(fileName(result, 'jsonl'), asJSONLines(result))}>Export JSON Lines</button>
       </div>
       {/* oxlint-disable-next-line jsx-a11y/no-noninteractive-tabindex -- the keyboard must be able to scroll it */}
       <div ref={scroller} className="table sql-result" tabIndex={0}
@@ -59,7 +61,7 @@ export function Result({ result, running }: { result: Rows; running: boolean }):
             ))}
           </tbody>
         </table>
-        {rows.length === 0 && <p className="muted">{running ? 'Waiting for rows…' : 'No rows.'}</p>}
+        {rows.length === 0 && <p className="muted">{running ? 'Waiting for rows…' : isCut ? 'No rows so far.' : 'No rows.'}</p>}
         {rows.length < shown.rows.length && (
           <p><button type="button" className="small" onClick={() => setLimit(limit + 5 * rowsAtOnce)}>Show more rows</button></p>
         )}

@@ -4,7 +4,7 @@ import { useGet, type List, type Query } from '../../lib/api';
 import { count } from '../../lib/format';
 import { useParam } from '../../lib/router';
 import { oneLine } from '../../lib/text';
-import { Loaded } from '../../ui/States';
+import { Loaded, Notes } from '../../ui/States';
 import { Filter } from '../../ui/Table';
 import { Text } from '../../ui/Text';
 import type { Source, SourceColumn } from './api';
@@ -49,10 +49,11 @@ export function Sources({ query, onQuery }: { query: Query<List<Source>>; onQuer
     <aside className="section sources" aria-label="Sources">
       <Filter label="Filter sources" />
       <Loaded query={query}>
-        {({ items, total }) => (
+        {({ items, total, notes }) => (
           <div className="card">
+            <Notes notes={notes} />
             <ul>{items.map((source) => <Entry key={`${source.kind} ${source.name}`} source={source} onQuery={onQuery} />)}</ul>
-            {total === 0 && <p className="muted">{filter === '' ? 'No streams, tables or topics yet.' : 'No source matches the filter.'}</p>}
+            {total === 0 && !notes && <p className="muted">{filter === '' ? 'No streams, tables or topics yet.' : 'No source matches the filter.'}</p>}
             {total > items.length && <p className="muted">Filter to find the other {count(total - items.length)}.</p>}
           </div>
         )}

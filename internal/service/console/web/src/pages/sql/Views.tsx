@@ -1,12 +1,13 @@
 import type { ReactNode } from 'react';
-import { useGet, type List } from '../../lib/api';
+import { post, useGet, type List } from '../../lib/api';
 import { bytes, count, plural, unknown } from '../../lib/format';
 import { Link, href } from '../../lib/router';
 import { oneLine } from '../../lib/text';
+import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Empty, Loaded } from '../../ui/States';
 import { Filter, Pager, Table, useListParams, type Column } from '../../ui/Table';
-import { Status, Text } from '../../ui/Text';
-import { useSQLCommand } from './api';
+import { Code, Status, Text } from '../../ui/Text';
+import { quoted, useSQLCommand } from './api';
 
 /** A view. The fields after materialized are zero for a plain one. */
 interface Row {
@@ -22,6 +23,7 @@ interface Row {
   rowErrors: number;
   /** Why it has failed, or the error of one row, or ''. */
   error: string;
+  version: string;
 }
 
 function State({ row }: { row: Row }): ReactNode {
@@ -31,7 +33,7 @@ function State({ row }: { row: Row }): ReactNode {
   if (row.rowErrors > 0) return <Status tone="error">{plural(row.rowErrors, 'row')} with errors</Status>;
   if (row.building) return <Status tone="muted">Building</Status>;
 
-  return <Status tone="good">Running</Status>;
+  return row.state === 'RUNNING' ? <Status tone="good">Running</Status> : <Status tone="muted">Unknown</Status>;
 }
 
 function isMeasured(row: Row): boolean {
@@ -39,7 +41,32 @@ function isMeasured(row: Row): boolean {
 }
 
 function describe(row: Row): string {
-  return href(['sql'], { q: `DESCRIBE \`${row.name.replaceAll('`', '``')}\` EXTENDED;` });
+  return href(['sql'], { q: `DESCRIBE ${quoted(row.name)} EXTENDED;` });
+}
+
+function Drop({ row }: { row: Row }): ReactNode {
+  const command = useSQLCommand();
+  const kind = row.materialized ? 'MATERIALIZED VIEW' : 'VIEW';
+  const loss = row.materialized
+    ? `The view, its state and its topic ${row.topic} are deleted. Its inputs stay.`
+    : 'The definition of the view is deleted. Its inputs stay.';
+
+  const run = async (seen: string): Promise<string> => {
+    await post('/sql/views/drop', { name: row.name, seen });
+    return `Dropped ${row.name}.`;
+  };
+
+  return (
+    <ActionButton action="/sql/views/drop" topics={row.materialized ? [row.topic] : []}
+      label="Drop" name={`Drop ${oneLine(row.name)}`} kind="small">
+      {(close) => (
+        <ActionDialog title={`Drop view ${row.name}`} submit="Drop" run={run} version={row.version} onClose={close}
+          command={command(`DROP ${kind} ${quoted(row.name)}`)} loss={loss} confirm={row.materialized ? row.name : undefined}>
+          <Code text={row.statement} />
+        </ActionDialog>
+      )}
+    </ActionButton>
+  );
 }
 
 const columns: Column<Row>[] = [
@@ -56,11 +83,12 @@ const columns: Column<Row>[] = [
     kind: 'text',
     cell: (row) => (
       <>
-        <p className="mono"><Text value={row.statement.replace(/\s+/g, ' ')} /></p>
+        <p className="mono"><Text value={row.statement} /></p>
         {row.error !== '' && <Status tone="error">{oneLine(row.error)}</Status>}
       </>
     ),
   },
+  { title: 'Actions', kind: 'actions', cell: (row) => <Drop row={row} /> },
 ];
 
 const example = 'CREATE MATERIALIZED VIEW totals AS SELECT region, count(*) AS orders FROM orders GROUP BY region;';

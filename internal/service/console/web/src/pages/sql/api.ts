@@ -21,8 +21,16 @@ export interface Place {
   column: number;
 }
 
+/** A dialect of SQL, as klamm sql --dialect calls it. */
+export type Dialect = 'standard' | 'ksql';
+
+/** Returns a name as a statement can write it, whatever characters it has. */
+export function quoted(name: string): string {
+  return `\`${name.replaceAll('`', '``')}\``;
+}
+
 /** Returns a function that makes the command line that runs a script on the console's SQL server. */
-export function useSQLCommand(): (script: string) => string {
+export function useSQLCommand(): (script: string, dialect?: Dialect) => string {
   const { sql } = useSession();
-  return (script) => klamm('sql', [script], { server: sql });
+  return (script, dialect) => klamm('sql', [script], { dialect: dialect === 'ksql' && dialect, server: sql });
 }

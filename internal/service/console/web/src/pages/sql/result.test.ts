@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { asCSV, asJSONLines, maxLiveRows, withEvent, type Outcome } from './result';
+import { asCSV, asJSONLines, fileName, maxLiveRows, noOutcome, withEvent, type Outcome } from './result';
 
 function begun(live: boolean, ...names: string[]): Outcome {
-  return withEvent({ notes: [], results: [] }, 'columns', { live, columns: names.map((name) => ({ name, type: '' })) });
+  return withEvent(noOutcome, 'columns', { live, columns: names.map((name) => ({ name, type: '' })) });
 }
 
 test('a live result keeps its newest rows, and counts all', () => {
@@ -19,4 +19,13 @@ test('exports keep every digit, and CSV runs no formula', () => {
   const [result] = withEvent(begun(false, 'id', 'price', '=note', 'none'), 'rows', { skipped: 0, rows }).results;
   expect(asJSONLines(result)).toBe('{"id":9007199254740993,"price":1.10,"=note":"=1+1","none":null}\n');
   expect(asCSV(result)).toBe(`\ufeff"id","price","'=note","none"\r\n"'9007199254740993","1.10","'=1+1",""\r\n`);
+});
+
+test('an export is called incomplete until its statement has ended with all rows kept', () => {
+  const nameOf = (outcome: Outcome): string => fileName(outcome.results[0], 'csv');
+  const skipping = withEvent(begun(true, 'n'), 'rows', { skipped: 1, rows: [{ cells: ['1'] }] });
+
+  expect(nameOf(begun(false, 'n'))).toBe('result.incomplete.csv');
+  expect(nameOf(withEvent(begun(false, 'n'), 'complete', {}))).toBe('result.csv');
+  expect(nameOf(withEvent(skipping, 'complete', {}))).toBe('result.incomplete.csv');
 });

@@ -2,12 +2,13 @@ import { useEffect, useRef, useState } from 'react';
 import { apiURL, problemOf, refresh } from '../../lib/api';
 import { readEvents } from '../../lib/events';
 import type { Place } from './api';
-import { withEvent, type Outcome } from './result';
+import { noOutcome, withEvent, type Outcome } from './result';
+import type { Script } from './useDraft';
 
 /** One run of a script. */
 export interface Run extends Outcome {
   id: number;
-  script: string;
+  script: Script;
   running: boolean;
   stopped?: boolean;
   error?: unknown;
@@ -18,12 +19,12 @@ export interface Run extends Outcome {
 }
 
 /** Runs one script at a time. Leaving the page stops it. clear forgets a run, unless another has replaced it. */
-export function useScript(): { run?: Run; start: (script: string, confirmed?: boolean) => void; stop: () => void; clear: (id: number) => void } {
+export function useScript(): { run?: Run; start: (script: Script, confirmed?: boolean) => void; stop: () => void; clear: (id: number) => void } {
   const [run, setRun] = useState<Run>();
   const current = useRef<{ id: number; abort?: AbortController }>({ id: 0 });
   const stop = (): void => current.current.abort?.abort();
   useEffect(() => () => current.current.abort?.abort(), []);
-  const start = (script: string, confirmed = false): void => {
+  const start = (script: Script, confirmed = false): void => {
     stop();
     const [id, abort] = [current.current.id + 1, new AbortController()];
     current.current = { id, abort };
@@ -34,10 +35,10 @@ export function useScript(): { run?: Run; start: (script: string, confirmed?: bo
     };
     const ending = (error: unknown): Partial<Run> => {
       if (abort.signal.aborted) return { stopped: true };
-      return problemOf(error).code === 'K1004' ? { unconfirmed: problemOf(error).why } : { error };
+      return problemOf(error).code === 'K1004' && !confirmed ? { unconfirmed: problemOf(error).why } : { error };
     };
-    setRun({ id, script, running: true, notes: [], results: [] });
-    void readEvents(apiURL('/sql/run'), { sql: script, confirmed }, abort.signal, onEvent)
+    setRun({ id, script, running: true, ...noOutcome });
+    void readEvents(apiURL('/sql/run'), { sql: script.text, dialect: script.dialect, confirmed }, abort.signal, onEvent)
       .then(() => ({}), ending)
       .then((end) => update(() => ({ ...end, running: false })));
   };

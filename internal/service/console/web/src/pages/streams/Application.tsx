@@ -1,14 +1,14 @@
 import { Suspense, lazy, type ReactNode } from 'react';
 import { post, useGet } from '../../lib/api';
 import { klamm } from '../../lib/command';
-import { count, duration, plural, rate, time, unknown } from '../../lib/format';
+import { count, duration, listed, plural, rate, time, unknown } from '../../lib/format';
 import { Link, href, navigate } from '../../lib/router';
-import { oneLine } from '../../lib/text';
+import { oneLine, sentence } from '../../lib/text';
 import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Command } from '../../ui/Command';
 import { Explanation } from '../../ui/Explanation';
 import { Page, Tabs } from '../../ui/Page';
-import { Empty, Loaded, Skeleton } from '../../ui/States';
+import { Empty, Loaded, Notes, Skeleton } from '../../ui/States';
 import { Table, type Column } from '../../ui/Table';
 import { Amount, Status, Text } from '../../ui/Text';
 import { useVerdicts } from '../groups/Verdict';
@@ -40,10 +40,11 @@ function Inputs({ details }: { details: Details }): ReactNode {
 
 function Outputs({ details }: { details: Details }): ReactNode {
   const { nodes, edges } = details.graph;
-  const outputs = nodes
+  const inGraph = nodes
     .filter((node, i) => node.kind === 'topic' && edges.some(({ to }) => to === i))
     .map((node) => node.name)
     .filter((name) => !details.internal_topics.some(({ topic }) => topic === name));
+  const outputs = [...new Set([...inGraph, ...(details.outputs ?? [])])];
   const columns: Column<string>[] = [
     { title: 'Output', cell: (topic) => <TopicLink topic={topic} /> },
     { title: 'Rate', kind: 'number', hint: rateHint, cell: (topic) => rateOf(details, topic) },
@@ -68,7 +69,7 @@ function TopologyView({ details }: { details: Details }): ReactNode {
       <Inputs details={details} />
       <Outputs details={details} />
       {clocks && <Table label="Clocks" columns={clockColumns} rows={clocks} rowKey={(clock) => clock.name} />}
-      {graph.edges.length === 0 ? (
+      {graph.edges.length === 0 ? details.views.length === 0 && (
         <Empty title="The brokers do not know this topology"
           text={type === 'streams'
             ? 'The application has not sent it yet.'
@@ -124,16 +125,19 @@ function Tasks({ details: { members, type } }: { details: Details }): ReactNode 
 }
 
 function ResetDialog({ name, details, onClose }: { name: string; details: Details; onClose: () => void }): ReactNode {
-  const run = async (): Promise<string> => {
-    await post('/application/reset', { name });
+  const run = async (seen: string): Promise<string> => {
+    await post('/application/reset', { name, seen });
     navigate(href(['streams']));
     return `Reset ${name}.`;
   };
   return (
-    <ActionDialog title={`Reset ${name}`} submit="Reset" run={run} onClose={onClose} confirm={name}
+    <ActionDialog title={`Reset ${name}`} submit="Reset" run={run} version={details.version} onClose={onClose}
+      confirm={name} disabled={details.no_reset !== ''}
       command={klamm('streams reset', [name], { confirm: name })}
       loss={`The offsets and ${plural(details.internal_topics.length, 'internal topic')} are deleted, and all state with them. Output topics stay.`}>
-      <p>The application must be stopped. At its next start, it processes its input from the beginning.</p>
+      {details.no_reset === ''
+        ? <p>The application must be stopped. At its next start, it processes its input from the beginning.</p>
+        : <Status tone="error">{sentence(`it cannot be reset here, because ${details.no_reset}`)}</Status>}
     </ActionDialog>
   );
 }
@@ -148,10 +152,11 @@ export function Application({ name, tab }: { name: string; tab?: string }): Reac
   return (
     <Page
       title={details?.query ? `Query ${details.query}` : name}
-      facts={details && (
+      facts={details && !query.error && (
         <>
           <State state={details.state} verdict={verdict} />
           {` · ${plural(details.members.length, 'member')} · lag ${plural(details.lag, 'record')}`}
+          {details.unknown_partitions && ` without ${listed(details.unknown_partitions)}`}
         </>
       )}
       actions={details && (
@@ -169,6 +174,10 @@ export function Application({ name, tab }: { name: string; tab?: string }): Reac
       <Loaded query={query}>
         {(data) => (
           <>
+            <Notes notes={data.notes} />
+            {data.views.length > 0 && (
+              <p>It runs the materialized <Link to={href(['sql', 'views'])}>views</Link> <Text value={data.views.join(', ')} />.</p>
+            )}
             <View details={data} />
             <Command line={klamm('streams describe', [name])} />
           </>

@@ -45,11 +45,21 @@ export interface Details {
   group: string;
   /** The SQL query that it runs. */
   query?: string;
+  /** The materialized views that it runs. */
+  views: string[];
+  /** The topics that its queries write. The graph may have more. */
+  outputs: string[] | null;
+  /** Why it cannot be reset, or ''. */
+  no_reset: string;
+  version: string;
+  notes?: string[];
   clocks?: Clock[];
   topics: TopicSummary[];
   state: string;
   type: string;
   lag: Int64;
+  /** The partitions that the lag leaves out. */
+  unknown_partitions?: string[];
   members: Member[];
   inputs: Input[];
   internal_topics: { topic: string; kind: string; partitions: number }[];

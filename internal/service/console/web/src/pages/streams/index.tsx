@@ -1,14 +1,14 @@
 import type { ReactNode } from 'react';
 import { useGet, type Int64, type List } from '../../lib/api';
 import { klamm } from '../../lib/command';
-import { count, duration, plural } from '../../lib/format';
+import { count, duration, listed, plural } from '../../lib/format';
 import { Link, href } from '../../lib/router';
 import type { PageProps } from '../../shell/sections';
 import { Page } from '../../ui/Page';
 import { Empty, Loaded, Notes } from '../../ui/States';
 import { Stops } from '../../ui/Stops';
 import { Filter, Pager, Table, useListParams, type Column } from '../../ui/Table';
-import { Amount } from '../../ui/Text';
+import { Amount, Text } from '../../ui/Text';
 import { GroupName } from '../groups/GroupTable';
 import { Lag, useVerdicts } from '../groups/Verdict';
 import { Application } from './Application';
@@ -17,6 +17,7 @@ import { State } from './State';
 interface Row {
   name: string;
   query: string;
+  views: string[];
   state: string;
   unknown_partitions: string[] | null;
   members: number;
@@ -30,7 +31,12 @@ function ApplicationTable({ rows }: { rows: Row[] }): ReactNode {
   const columns: Column<Row>[] = [
     {
       title: 'Application',
-      cell: (row) => <Link to={href(['streams', row.name])}><GroupName group={row.name} query={row.query} /></Link>,
+      cell: (row) => (
+        <>
+          <Link to={href(['streams', row.name])}><GroupName group={row.name} query={row.query} /></Link>
+          {row.views.length > 0 && <span className="muted"> runs <Text value={listed(row.views)} /></span>}
+        </>
+      ),
     },
     { title: 'State', cell: (row) => <State state={row.state} verdict={verdictOf(row.name)} /> },
     { title: 'Members', kind: 'number', cell: (row) => count(row.members) },
