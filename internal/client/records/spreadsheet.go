@@ -1,7 +1,6 @@
 package records
 
 import (
-	"bytes"
 	"encoding/base64"
 	"regexp"
 	"slices"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/table"
 	"github.com/klamm/klamm/internal/data/jsonscan"
+	"github.com/klamm/klamm/internal/foundation/text"
 )
 
 // Spreadsheet is the layout of CSV that a spreadsheet opens without running or changing anything. Unlike the layout CSV, it
@@ -23,11 +23,11 @@ const Spreadsheet = "spreadsheet"
 // maxExactDigits is how many digits of a number a spreadsheet keeps.
 const maxExactDigits = 15
 
-// unsafeText matches text that a spreadsheet would run, or turn into a number, a date or a truth value.
-var unsafeText = sync.OnceValue(func() *regexp.Regexp {
+// convertible matches text that a spreadsheet would trim, or turn into a number, a date or a truth value.
+var convertible = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?i)^(?:` + strings.Join([]string{
-		`[\t\r\n]`,
-		`[\s\pZ]*[=+\-@＝＋－＠]`,
+		`\p{Cc}`,
+		`[\s\pZ]*[+-]`,
 		`[\s$€£(]*[.,]?\d[\d\s.,:/%)TZeE+-]*$`,
 		`\s*(true|false)\s*$`,
 		`\s*(\d+[ -]?)?(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[ ,-]*\d[\d ,-]*$`,
@@ -75,15 +75,17 @@ func appendSheetRow(b []byte, cells []string) []byte {
 	return append(b, "\r\n"...)
 }
 
-func textCell(text []byte) string {
-	switch {
-	case !utf8.Valid(text):
-		return "base64:" + base64.StdEncoding.EncodeToString(text)
-	case unsafeText().Match(text):
-		return "'" + string(text)
+// textCell has a twin in the console's lib/csv.ts. Both are tested with testdata/cells.json.
+func textCell(content []byte) string {
+	if !utf8.Valid(content) {
+		return "base64:" + base64.StdEncoding.EncodeToString(content)
 	}
 
-	return string(text)
+	cell := text.EscapeFormula(string(content))
+	if convertible().MatchString(cell) {
+		return "'" + cell
+	}
+	return cell
 }
 
 func numberCell(number string) string {
@@ -108,12 +110,12 @@ func fieldCell(field []byte) string {
 	case '"':
 		return textCell([]byte(jsonscan.Unquote(field)))
 	case '{', '[', 't', 'f':
-		return string(bytes.ToValidUTF8(field, []byte("\ufffd")))
+		return text.EscapeFormula(strings.ToValidUTF8(string(field), "\ufffd"))
 	}
 	return numberCell(string(field))
 }
 
 // headersCell returns headers as the layout json has them.
 func headersCell(headers []kgo.RecordHeader) string {
-	return string(table.Field(AppendJSON(nil, &kgo.Record{Headers: headers}, Text, Text), "headers"))
+	return textCell(table.Field(AppendJSON(nil, &kgo.Record{Headers: headers}, Text, Text), "headers"))
 }

@@ -1,6 +1,8 @@
 package records
 
 import (
+	"encoding/json"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -9,9 +11,18 @@ import (
 )
 
 func TestASpreadsheetNeitherRunsNorChangesACell(t *testing.T) {
-	for _, text := range []string{"=1+1", "+1", "-1", "@a", "\tx", "\nx", " =1", "007", "1e5", "12:30", "MARCH1", "true"} {
-		if got := textCell([]byte(text)); got != "'"+text {
-			t.Errorf("%q becomes %q", text, got)
+	file, err := os.ReadFile("testdata/cells.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var cases []struct{ Text, Cell string }
+	if err := json.Unmarshal(file, &cases); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, c := range cases {
+		if got := textCell([]byte(c.Text)); got != c.Cell {
+			t.Errorf("%q becomes %q, want %q", c.Text, got, c.Cell)
 		}
 	}
 

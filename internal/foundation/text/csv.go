@@ -147,32 +147,6 @@ func FormatRow(cells ...string) string {
 	return b.String() + "\n"
 }
 
-// EscapeFormula puts an apostrophe before a cell that a spreadsheet would run as a formula. Numbers stay as they are.
-func EscapeFormula(cell string) string {
-	if isFormula(cell) {
-		return "'" + cell
-	}
-	return cell
-}
-
-// UnescapeFormula undoes EscapeFormula.
-func UnescapeFormula(cell string) string {
-	if isFormula(cell) {
-		return strings.TrimPrefix(cell, "'")
-	}
-	return cell
-}
-
-// isFormula reports whether a cell starts a formula. It looks past apostrophes, so that escaping can be undone.
-func isFormula(cell string) bool {
-	s := strings.TrimSpace(strings.TrimLeft(cell, "'"))
-	if len(s) < 2 || !strings.Contains("=+-@", s[:1]) {
-		return false
-	}
-	_, err := strconv.ParseFloat(s, 64)
-	return err != nil
-}
-
 // ParseInt is strconv.ParseInt in base 10 for the cell of a table. It allows spaces around the number, and the ".0" that some
 // programs add. It refuses an exponent, with which a spreadsheet has probably dropped digits.
 func ParseInt(cell string, bits int) (int64, error) {

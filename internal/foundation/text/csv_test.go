@@ -36,7 +36,8 @@ func TestCSVIsReadAsPeopleSaveIt(t *testing.T) {
 
 func TestOnlyFormulasAreEscaped(t *testing.T) {
 	for cell, want := range map[string]string{
-		"=1+1": "'=1+1", "+A1": "'+A1", "-2+3": "'-2+3", "@SUM(A1)": "'@SUM(A1)", "\t=1": "'\t=1", "'=1": "''=1",
+		"=1+1": "'=1+1", "+A1": "'+A1", "-2+3": "'-2+3", "@SUM(A1)": "'@SUM(A1)", "\t=1": "\t'=1", "'=1": "''=1",
+		"\x00=1": "\x00'=1", "x;=1;y": "x;'=1;y", "x =1": "x '=1", "a = b - c": "a = b - c", "[1,-2]": "[1,-2]",
 		"-1": "-1", "-": "-", "": "", "a=b": "a=b", "'a": "'a",
 	} {
 		if got := EscapeFormula(cell); got != want {

@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { isPlainCommand, klamm, quote, withBrokers } from './command';
 import { csv } from './csv';
@@ -53,8 +54,9 @@ test('control and direction characters become escapes', () => {
 });
 
 test('a spreadsheet neither runs nor changes a cell', () => {
-  for (const text of ['=1+1', '+1', '-1', '@a', '\tx', '\nx', ' =1', '007', '1.10', '1e5', '2026-01-31', '12:30', 'MARCH1', 'true']) {
-    expect(csv([[text]])).toBe(`\ufeff"'${text}"\r\n`);
+  const table = new URL('../../../../../client/records/testdata/cells.json', import.meta.url);
+  for (const { text, cell } of JSON.parse(readFileSync(table, 'utf8')) as { text: string; cell: string }[]) {
+    expect(csv([[text]])).toBe(`\ufeff"${cell.replaceAll('"', '""')}"\r\n`);
   }
   expect(csv([['a "b"', null, { number: '-5' }, { number: '9007199254740993' }]])).toBe(`\ufeff"a ""b""","","-5","'9007199254740993"\r\n`);
 });
