@@ -50,7 +50,7 @@ func (r *runner) runSuite(ctx context.Context, s suite) result {
 
 // provide returns why a suite cannot run, or else the checks that lack something.
 func (r *runner) provide(ctx context.Context, s suite) (unavailable []string, _ error) {
-	for _, n := range slices.Concat([]*need{python}, s.needs) {
+	for _, n := range slices.Concat([]*need{python}, r.needsOf(s)) {
 		if err := n.provide(ctx); err != nil {
 			return nil, err
 		}

@@ -15,8 +15,8 @@ import (
 )
 
 // install installs what the named suites and checks need, or all of them.
-func install(ctx context.Context, names []string) error {
-	needs, err := needsOf(names)
+func (r *runner) install(ctx context.Context, names []string) error {
+	needs, err := r.namedNeeds(names)
 	if err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func install(ctx context.Context, names []string) error {
 	return errors.Join(failures...)
 }
 
-func needsOf(names []string) ([]*need, error) {
+func (r *runner) namedNeeds(names []string) ([]*need, error) {
 	if len(names) == 0 {
 		names = slices.Sorted(maps.Keys(checkNeeds))
 		for _, s := range suites {
@@ -67,7 +67,7 @@ func needsOf(names []string) ([]*need, error) {
 				return nil, err
 			}
 
-			more = slices.Clone(s.needs)
+			more = r.needsOf(s)
 			for _, w := range s.wants {
 				more = append(more, w.need)
 			}

@@ -62,7 +62,7 @@ func main() {
 			fmt.Printf("%-22s interop/%s\n", s.name, s.folder)
 		}
 	case *installs:
-		err = install(ctx, flag.Args())
+		err = r.install(ctx, flag.Args())
 	default:
 		err = r.runNamed(ctx, flag.Args())
 	}

@@ -38,6 +38,10 @@ var (
 	postgres = program("pg_ctlcluster", "postgresql")
 	mariaDB  = program("mariadbd", "mariadb-server")
 
+	libreOffice = &need{
+		name: "LibreOffice Calc", probe: "ls /usr/lib/libreoffice/program/libsclo.so", packages: []string{"libreoffice-calc-nogui"},
+	}
+
 	mosquitto = program("mosquitto", "mosquitto")
 	rabbitMQ  = program("rabbitmq-server", "rabbitmq-server")
 

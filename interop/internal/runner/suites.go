@@ -14,7 +14,9 @@ type suite struct {
 	folder string // below interop
 	// needs must be installed, or the suite is skipped.
 	needs []*need
-	wants []want
+	// longNeeds are the further needs of its long form. Only interop/install -long installs them.
+	longNeeds []*need
+	wants     []want
 	// short and long are the variables of its two forms. The caller's variables take precedence.
 	short, long []string
 	// seconds is about how long the short form takes. The longest suites start first.
@@ -28,6 +30,14 @@ type suite struct {
 	alone, aloneWhenLong bool
 	// maySkip names the checks that it may skip although everything is installed. In CI, any other skip is a failure.
 	maySkip []string
+}
+
+// needsOf returns what a suite needs in the form that the runner has chosen.
+func (r *runner) needsOf(s suite) []*need {
+	if r.long {
+		return slices.Concat(s.needs, s.longNeeds)
+	}
+	return slices.Clone(s.needs)
 }
 
 // want is something that only a part of a suite needs.
@@ -403,10 +413,11 @@ var suites = []suite{
 
 	{
 		name: "console", folder: "console", seconds: 160, limit: 25 * time.Minute, klammOnly: true,
-		needs: []*need{chromium, brokerJars, clientsOf("console", npm)},
-		wants: []want{optional(minIO)},
-		short: []string{"ON_KAFKA=false"},
-		long:  []string{"ON_KAFKA=true", "LONG=true"},
+		needs:     []*need{chromium, brokerJars, clientsOf("console", npm)},
+		longNeeds: []*need{libreOffice},
+		wants:     []want{optional(minIO)},
+		short:     []string{"ON_KAFKA=false"},
+		long:      []string{"ON_KAFKA=true", "LONG=true"},
 	},
 }
 
