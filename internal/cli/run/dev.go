@@ -38,11 +38,14 @@ func Dev(a *app.App) *cobra.Command {
   klamm dev --secure                             # with TLS, authentication and ACLs, and files for clients
   klamm dev --tier ./klamm-tier                  # with tiered storage in a directory
   klamm dev --listen localhost:19092 --data-dir /tmp/try
-  klamm dev --override num.partitions=6`,
+  klamm dev --override num.partitions=6
+  klamm dev --override klamm.console.listeners=http://localhost:9022`,
 		Long: "Run a broker for development. Only this machine can connect to it. It keeps its data in\n" +
 			"./klamm-data, and creates topics when they are first used. A schema registry runs beside it on port 8081,\n" +
 			"a Connect worker on port 8083, whose connectors may use files in the current directory, a SQL server on port 8088,\n" +
-			"a REST proxy on port 8082, and the web console on port 9021.\n\n" +
+			"which also speaks the Postgres protocol on port 5433, a REST proxy on port 8082, and the web console on port 9021.\n\n" +
+			"To move a service, use --override klamm.SERVICE.listeners=http://localhost:PORT, where SERVICE is registry,\n" +
+			"connect, sql, rest or console. The Postgres protocol moves with klamm.sql.klamm.postgres.listener=127.0.0.1:PORT.\n\n" +
 			"With --secure, clients need TLS and authentication, as in production. ./klamm-secure has files with which\n" +
 			"the usual clients connect; klamm itself needs none.",
 	}
