@@ -41,6 +41,7 @@ func grep(a *app.App) *cobra.Command {
 	s.partial = true
 	count := f.BoolP("count", "c", false, "print only the number of matching records")
 	limit := f.Int64P("num", "n", 0, "stop after this many matching records")
+	raw := f.Bool("raw", false, "print the stored bytes of the records, also if the search decodes them")
 	var m match.Pattern
 	addPatternFlags(&m, c)
 	flags, decoding := recordcmd.NewFormFlags(c, placed), recordcmd.NewDecoding(a, c)
@@ -74,12 +75,15 @@ func grep(a *app.App) *cobra.Command {
 		if err := decoding.Start(c.Context(), c, sink); err != nil {
 			return err
 		}
+		if *raw {
+			decoding.KeepBytes()
+		}
 		print := sink.Print
 		if *count {
 			print = func(*kgo.Record) error { sink.Records++; return decoding.Err() }
 		}
 		began := time.Now()
-		s.prints, s.o.Filter, s.o.Limit, s.o.Idle = !*count, decoding.Filter(w.Match), *limit, sink.Flush
+		s.prints, s.o.Filter, s.o.Limit, s.o.Idle = !*count, decoding.Filter(w), *limit, sink.Flush
 		err = s.run(c.Context(), print)
 		if ferr := sink.Flush(); err == nil {
 			err = ferr

@@ -54,6 +54,7 @@ var parameters = map[string]string{
 	"/topic/pending":       "name=emails.later",
 	"/topic/redrive":       "name=dlq.emails",
 	"/topic/replicas":      "name=orders&replicas=1",
+	"/topic/schemas":       "name=$/topics:name",
 	"/topic/trim":          "name=orders&before=1",
 	"/transaction":         "name=$/transactions:transactional_id",
 	"/transaction/explain": "name=$/transactions:transactional_id",

@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client/decode"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/match"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/data/schema"
@@ -33,6 +34,7 @@ type Decoding struct {
 	descriptor string
 	decode     func(*kgo.Record) (records.Decoded, error) // nil if nothing is decoded
 	filtered   bool                                       // Filter has counted the records that are printed
+	keepsBytes bool                                       // only Filter decodes
 	encoded    subjects.Undecoded                         // what Filter has seen with a schema id, without --decode
 
 	mu        sync.Mutex // guards the fields below
@@ -155,24 +157,27 @@ func (d *Decoding) convert(r *kgo.Record, count bool) (records.Decoded, error) {
 	return decoded, nil
 }
 
-// Filter returns a filter that applies match to decoded records. After an error of the registry it selects every record, so that
+// Filter returns a filter that applies m to decoded records. After an error of the registry it selects every record, so that
 // the caller sees Err.
-func (d *Decoding) Filter(match func(*kgo.Record) bool) func(*kgo.Record) bool {
+func (d *Decoding) Filter(m *match.Matcher) func(*kgo.Record) bool {
 	if d.decode == nil {
 		return func(r *kgo.Record) bool {
 			if subjects.LooksEncoded(r) {
 				d.encoded.Add(r, errNotAsked)
 			}
-			return match(r)
+			return m.Match(r)
 		}
 	}
 
 	d.filtered = true
 	return func(r *kgo.Record) bool {
 		decoded, err := d.convert(r, !r.Attrs.IsControl())
-		return err != nil || match(&decoded.Record)
+		return err != nil || m.MatchDecoded(&decoded)
 	}
 }
+
+// KeepBytes makes the sink print records as they are stored. Filter still decodes them.
+func (d *Decoding) KeepBytes() { d.keepsBytes = true }
 
 // SayEncoded reports the records that Filter has searched as bytes, although they seem to have a schema.
 func (d *Decoding) SayEncoded() {

@@ -180,10 +180,13 @@ func (s *Sink) Print(r *kgo.Record) error {
 // format appends a record to the line.
 func (s *Sink) format(r *kgo.Record) (err error) {
 	s.current = records.Decoded{Record: *r}
-	if s.decoding != nil {
-		if s.current, err = s.decoding.convert(r, !s.decoding.filtered); err != nil {
-			return err
-		}
+	if d := s.decoding; d != nil && d.keepsBytes {
+		err = d.Err()
+	} else if d != nil {
+		s.current, err = d.convert(r, !d.filtered)
+	}
+	if err != nil {
+		return err
 	}
 
 	s.line, err = s.form.Format(s.line, &s.current)

@@ -150,7 +150,7 @@ func (e *eraseCommand) parse(c *cobra.Command, names []string) (matcher *match.M
 		if matcher, err = e.pattern.Compile(); err != nil {
 			return nil, app.Misuse(c, err)
 		}
-		e.selection.Filter = matcher.Match
+		e.selection.Filter = matcher.MatchDecoded
 	}
 	return matcher, nil
 }

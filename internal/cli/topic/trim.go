@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/impact"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/protocol/delay"
@@ -155,6 +156,7 @@ func cut(ctx context.Context, a *app.App, form *app.Form, harm *app.Harm, cl *cl
 			continue
 		}
 		a.Say("%s delete about %d of %s from topic %s", harm.Will(), gone[name], humanize.Count(total[name], "record"), name)
+		a.Warn(impact.OfTrim(ctx, cl, name, deletions)...)
 		tellScheduleLoss(ctx, a, cl, name, configs[name].Value(delay.KeyTarget))
 		able = append(able, name)
 	}

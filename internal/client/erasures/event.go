@@ -70,11 +70,11 @@ func (c *eventCodec) open(ctx context.Context, r *kgo.Record, part schema.Part) 
 }
 
 func (c *eventCodec) openRegistered(ctx context.Context, r *kgo.Record, part schema.Part, data []byte) (document, error) {
-	bySchema, err := c.decoder.open()
+	decoders, err := c.decoder.open()
 	if err != nil {
 		return document{}, err
 	}
-	registered, payload, err := bySchema.Open(ctx, r, part)
+	registered, payload, err := decoders.both.Open(ctx, r, part)
 	if err != nil {
 		return document{}, err
 	}

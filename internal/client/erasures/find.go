@@ -33,7 +33,7 @@ type Selection struct {
 	// Positions name single records.
 	Positions []records.Position
 	// Filter is called by several goroutines. It gets records with a schema as JSON, from the registry of Encoding.
-	Filter func(*kgo.Record) bool
+	Filter func(*records.Decoded) bool
 
 	// AllVersions extends a selection in a compacted topic or a table to all records of its keys.
 	AllVersions bool
@@ -129,7 +129,7 @@ func Find(ctx context.Context, cl *client.Client, topic kadm.TopicDetail, s Sele
 	}
 
 	for i, r := range p.Preview {
-		p.Preview[i] = d.decode(ctx, r)
+		p.Preview[i] = &d.decode(ctx, r).Record
 	}
 	f.addNotes(ctx)
 

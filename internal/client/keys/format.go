@@ -41,8 +41,8 @@ func parse(format, text string) (key []byte, ok bool) {
 		standard := strings.NewReplacer("-", "+", "_", "/").Replace(strings.TrimRight(text, "="))
 		key, err := base64.RawStdEncoding.DecodeString(standard)
 		return key, err == nil
-	case "uuid":
-		key, err := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
+	case "uuid": // it is shown as a JSON string
+		key, err := hex.DecodeString(strings.ReplaceAll(strings.Trim(text, `"`), "-", ""))
 		return key, err == nil && len(key) == uuidBytes
 	case "int16", "int32", "int64":
 		n, err := strconv.ParseInt(text, 10, bits)

@@ -20,6 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/data/jsonscan"
 )
 
 // Places returns the parts of a record that a Pattern can search.
@@ -83,14 +85,22 @@ func (m Pattern) Compile() (*Matcher, error) {
 
 // Match reports whether a record is selected.
 func (w *Matcher) Match(r *kgo.Record) bool {
-	return w.matches(r) != w.invert
+	if w.expr != nil {
+		return w.expr.match(r, validText(r.Key)) != w.invert
+	}
+	return w.contains(r) != w.invert
 }
 
-// matches is Match before Invert.
-func (w *Matcher) matches(r *kgo.Record) bool {
-	if w.expr != nil {
-		return w.expr.match(r)
+// MatchDecoded is like Match. To an expression, a key that was decoded to the JSON "abc" is the string abc.
+func (w *Matcher) MatchDecoded(r *records.Decoded) bool {
+	if w.expr != nil && r.KeyIsJSON && bytes.HasPrefix(r.Key, []byte(`"`)) {
+		return w.expr.match(&r.Record, jsonscan.Unquote(r.Key)) != w.invert
 	}
+	return w.Match(&r.Record)
+}
+
+// contains reports whether a record has the text in one of the places.
+func (w *Matcher) contains(r *kgo.Record) bool {
 	if w.value && r.Value != nil && w.find(r.Value) || w.key && r.Key != nil && w.find(r.Key) {
 		return true
 	}
@@ -140,9 +150,9 @@ func newExpression(text string) (*expression, error) {
 }
 
 // match evaluates the expression. Several goroutines can call it.
-func (e *expression) match(r *kgo.Record) bool {
+func (e *expression) match(r *kgo.Record, key string) bool {
 	vars := map[string]any{
-		"key": validText(r.Key), "value": validText(r.Value), "topic": r.Topic, "partition": int64(r.Partition), "offset": r.Offset,
+		"key": key, "value": validText(r.Value), "topic": r.Topic, "partition": int64(r.Partition), "offset": r.Offset,
 		"timestamp": r.Timestamp, "json": types.NullValue, "headers": map[string]string{},
 	}
 	if e.json && len(r.Value) > 0 {
@@ -170,9 +180,17 @@ func (e *expression) match(r *kgo.Record) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.failed++; e.first == nil {
-		e.first = fmt.Errorf("partition %d offset %d: %w", r.Partition, r.Offset, err)
+		e.first = fmt.Errorf("partition %d offset %d: %w", r.Partition, r.Offset, e.explain(err))
 	}
 	return false
+}
+
+// explain adds a remedy to the error for arithmetic on a number from JSON. CEL has no sentinel for it.
+func (e *expression) explain(err error) error {
+	if !e.json || !strings.HasPrefix(err.Error(), "no such overload") {
+		return err
+	}
+	return fmt.Errorf("%w; the types do not fit, and numbers in json are doubles: write int(json.id) %% 2, or json.total * 2.0", err)
 }
 
 // withExactNumbers replaces the numbers in parsed JSON with doubles, or with integers where a double would lose digits.

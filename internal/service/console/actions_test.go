@@ -30,7 +30,7 @@ var actionRights = []struct{ path, target, rights, body string }{
 	{"/topic/config", "t", "alter-configs topic:t", `{"name":"t","key":"retention.ms","value":"99999999"}`},
 	{"/topic/partitions", "t", "alter topic:t", `{"name":"t","to":2}`},
 	{"/topic/replicas", "", "alter cluster", ""},
-	{"/records/produce", "t", "write topic:t", `{"topic":"t","line":"{\"value\":\"v\"}"}`},
+	{"/records/produce", "t", "write topic:t", `{"topic":"t","raw":true,"line":"{\"value\":\"v\"}"}`},
 	{"/record/replay", "", "write topic:t", ""},
 	{"/topic/trim", "t", "delete topic:t", ""},
 	{"/topic/erase", "t", "delete topic:t, read topic:t", ""},

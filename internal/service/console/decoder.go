@@ -24,7 +24,7 @@ type recordDecoder struct {
 	failed    atomic.Pointer[failure.Error] // of the registry, which is then not asked for every further record
 }
 
-// newRecordDecoder reads the parameters key_format and value_format. With the parameter raw, it does not use the registry.
+// newRecordDecoder reads the parameters key_format and value_format.
 func (q *request) newRecordDecoder() (d *recordDecoder, err error) {
 	d = &recordDecoder{ctx: q.http.Context()}
 	if d.formats.Key, err = decode.Parse(q.query.Get("key_format"), schema.Key, q.console.descriptors); err != nil {
@@ -34,15 +34,15 @@ func (q *request) newRecordDecoder() (d *recordDecoder, err error) {
 		return nil, failure.Input(err, "values cannot be decoded")
 	}
 
-	if registry, err := q.registry(); err == nil && !q.query.Has("raw") {
+	if registry, err := q.registry(); err == nil {
 		key, value := d.formats.Key == nil, d.formats.Value == nil
 		d.both, d.key = registry.NewDecoder(key, value), registry.NewDecoder(key, false)
 	}
 	return d, nil
 }
 
-// errRaw is why a record with a schema id is not decoded without a registry, or with the parameter raw.
-var errRaw = errors.New("decoding by schema is off, or this console has no schema registry")
+// errNoRegistry is why a record with a schema id is not decoded without a registry.
+var errNoRegistry = errors.New("this console has no schema registry")
 
 // applies reports whether decode may change a record, or fail.
 func (d *recordDecoder) applies(r *kgo.Record) bool { return d.formats.Any() || d.bySchema(r) != nil }

@@ -153,7 +153,7 @@ func (q *request) selectionOf(body *erasureBody) (s erasures.Selection, err erro
 		if err != nil {
 			return s, err
 		}
-		s.Filter = matcher.Match
+		s.Filter = matcher.MatchDecoded
 	default:
 		return s, failure.Invalid("by: %q is not key, offset or cel", body.By)
 	}

@@ -42,7 +42,8 @@ func (a attachment) serve(ctx context.Context, out *output) {
 
 // exportRecords sends the committed records of a search as JSON Lines, which klamm topic import reads, or with the parameter csv
 // for a spreadsheet. The name of the file says so if partitions could not be read, or a transaction is open. What turns
-// up later is in the report for the parameter id.
+// up later is in the report for the parameter id. With the parameter raw, the file has the stored bytes. The search decodes
+// records all the same, so it finds those that the page shows.
 func exportRecords(q *request) (any, error) {
 	id := q.query.Get("id")
 	s, err := q.newSearch(true)
@@ -63,37 +64,41 @@ func exportRecords(q *request) (any, error) {
 		return nil, err
 	}
 
+	convert := s.decode
+	if q.query.Has("raw") {
+		convert = func(r *kgo.Record) records.Decoded { return records.Decoded{Record: *r} }
+	}
+
 	return attachment{s.topic + suffix, func(ctx context.Context, w io.Writer) error {
 		var notes []string
 		o := records.ReadOptions{Committed: true, NoSecrets: true}
 		o.Note = func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
 
-		err := s.export(ctx, q.client, o, form, w)
+		var line []byte
+		err := s.export(ctx, q.client, o, func(r *kgo.Record) (err error) {
+			decoded := convert(r)
+			if err := s.decoder.err(); err != nil {
+				return err
+			}
+
+			if line, err = form.Format(line[:0], &decoded); err != nil {
+				return err
+			}
+			_, err = w.Write(line)
+			return err
+		})
 		q.session.exports.add(id, append(notes, s.notes("exported")...), err)
 		return err
 	}}, nil
 }
 
-// export writes the records of the search. It fails if the registry does, because a filter would miss every record from then on.
-func (s *search) export(ctx context.Context, cl *client.Client, o records.ReadOptions, form *records.Form, w io.Writer) error {
+// export passes the records of the search to write. Once the registry has failed, a filter would miss every record, so it
+// passes them all, and write must then fail with the decoder's error.
+func (s *search) export(ctx context.Context, cl *client.Client, o records.ReadOptions, write func(*kgo.Record) error) error {
 	if matches := s.filter(); matches != nil {
 		o.Filter = func(r *kgo.Record) bool { return matches(r) || s.decoder.err() != nil }
 	}
 
-	var line []byte
-	write := func(r *kgo.Record) (err error) {
-		decoded, fault := s.decoder.decode(r) // what is not decoded keeps its bytes
-		s.countUndecoded(r, fault)
-		if err := s.decoder.err(); err != nil {
-			return err
-		}
-
-		if line, err = form.Format(line[:0], &decoded); err != nil {
-			return err
-		}
-		_, err = w.Write(line)
-		return err
-	}
 	if s.key == nil {
 		return records.Read(ctx, cl, s.spans, o, write)
 	}

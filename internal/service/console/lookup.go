@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -22,7 +23,8 @@ type keySearch struct {
 	options keys.EncoderOptions
 }
 
-// newKeySearch returns nil unless the parameters ask for a key. Keys are typed in the format in which they are shown.
+// newKeySearch returns nil unless the parameters ask for a key. Keys are typed in the format in which they are shown,
+// unless the parameter key_as names another.
 func (q *request) newKeySearch() (*keySearch, error) {
 	if q.query.Get("mode") != modeKey || q.query.Get("text") == "" {
 		return nil, nil
@@ -34,7 +36,8 @@ func (q *request) newKeySearch() (*keySearch, error) {
 		}
 	}
 
-	k := &keySearch{text: q.query.Get("text"), options: keys.EncoderOptions{Format: q.query.Get("key_format")}}
+	k := &keySearch{text: q.query.Get("text")}
+	k.options.Format = cmp.Or(q.query.Get("key_as"), q.query.Get("key_format"))
 	if registry, err := q.registry(); err == nil {
 		k.options.Registry = func() (*subjects.Registry, error) { return registry, nil }
 	}

@@ -30,6 +30,7 @@ func TestASearchForAKeyShowsItsCurrentValue(t *testing.T) {
 	s := start(t, map[string]string{"bootstrap.servers": addr})
 	for query, want := range map[string]string{
 		"ann":                "current",
+		"616e6e&key_as=hex":  "current",
 		"bob":                "the key is deleted",
 		"an":                 "event: done",
 		"ann&range=-1h":      "range cannot be combined with a key",

@@ -89,7 +89,9 @@ func TestSearchesAndExportsNameWhatTheyCannotDecode(t *testing.T) {
 	const named = "2 records were searched as bytes, without decoding (0@0 and 0@2)"
 	for _, c := range []struct{ registry, query, reason string }{
 		{empty.URL, "", "the registry has no schema"},
-		{empty.URL, "&raw", "decoding by schema is off"},
+		{empty.URL, "&raw", "the registry has no schema"},
+		{"", "", "this console has no schema registry"},
+		{down.URL, "&raw", "no schema registry answers at " + down.URL},
 		{down.URL, "", "no schema registry answers at " + down.URL},
 	} {
 		s := start(t, map[string]string{"bootstrap.servers": addr, "schema.registry.url": c.registry})

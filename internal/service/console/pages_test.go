@@ -169,7 +169,7 @@ func TestARealAttemptIsLoggedWithThePersonsName(t *testing.T) {
 		"GET /backups":                    "resource=cluster",
 		"POST /topic/delete":              "name=orders.2",
 	} {
-		call(g.Service, request, `{"name":"orders.2"}`, cookie...)
+		act(g.Service, request, `{"name":"orders.2"}`, cookie...)
 
 		entries := g.log.take()
 		if !slices.ContainsFunc(entries, func(e string) bool { return strings.Contains(e, "audit_refused") && strings.Contains(e, want) }) {

@@ -27,6 +27,7 @@ type preview struct {
 	Key       *excerpt        `json:"key"`       // null for a null
 	Value     *excerpt        `json:"value"`
 	Headers   []headerPreview `json:"headers,omitempty"` // only in detail
+	Version   string          `json:"version,omitempty"` // only in detail
 	// HeaderCount is greater than the length of Headers if there are very many.
 	HeaderCount int `json:"header_count"`
 	// Problem says why a record that seems to have a schema is not decoded.

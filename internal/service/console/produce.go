@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/process/budget"
 )
@@ -26,16 +27,73 @@ type position struct {
 	Offset    int64 `json:"offset"`
 }
 
+// topicSchemas says which parts of a topic's records have a schema.
+type topicSchemas struct {
+	Key   bool `json:"key"`
+	Value bool `json:"value"`
+}
+
+func showTopicSchemas(q *request) (any, error) { return q.schemasOf(q.query.Get("name")) }
+
+// schemasOf fails if the registry does not answer, because a record without its schema would break the topic's consumers.
+func (q *request) schemasOf(topic string) (found topicSchemas, err error) {
+	if q.console.o.Registry[registryclient.KeyURL] == "" {
+		return found, nil
+	}
+
+	if found.Key, err = q.hasSchema(topic, schema.Key); err != nil {
+		return found, err
+	}
+	found.Value, err = q.hasSchema(topic, schema.Value)
+	return found, err
+}
+
+func (q *request) hasSchema(topic string, part schema.Part) (bool, error) {
+	registry, err := q.registry()
+	if err != nil {
+		return false, err
+	}
+
+	_, err = registry.Find(q.ctx, topic, part, q.latestSchema())
+	if err != nil && failure.From(err).Code == failure.CodeNotFound {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// latestSchema chooses the schema as klamm produce --encode does.
+func (q *request) latestSchema() subjects.Choice {
+	return subjects.Choice{TargetOf: func(ctx context.Context, topic string) string { return delays.TargetOf(ctx, q.client, topic) }}
+}
+
 // produceRecord writes one line of the input of klamm produce -f json.
 func produceRecord(q *request) (any, error) {
 	var body struct {
 		Topic, Line string
 		EncodeKey   bool `json:"encode_key"`
 		EncodeValue bool `json:"encode_value"`
+		// Raw says that the user wants no schema, whatever the topic has. RawKey says so only for the key.
+		Raw    bool
+		RawKey bool `json:"raw_key"`
 	}
 	if err := q.decode(&body); err != nil {
 		return nil, err
 	}
+
+	if !body.Raw {
+		has, err := q.schemasOf(body.Topic)
+		if err != nil {
+			return nil, err
+		}
+		if has.Value && !body.EncodeValue || has.Key && !body.EncodeKey && !body.RawKey {
+			return nil, &failure.Error{
+				Code: failure.CodeRefused,
+				What: "nothing was written, because topic " + body.Topic + " has a schema now",
+				Try:  "check that the record fits it, and produce it again",
+			}
+		}
+	}
+
 	source, err := records.NewSource(strings.NewReader(body.Line), records.SourceOptions{Layout: "json", Quotes: true})
 	if err != nil {
 		return nil, err
@@ -75,8 +133,7 @@ func (q *request) encode(r *records.JSONRecord, part schema.Part) error {
 		return err
 	}
 
-	targetOf := func(ctx context.Context, topic string) string { return delays.TargetOf(ctx, q.client, topic) }
-	err = registry.NewEncoder(part, subjects.Choice{TargetOf: targetOf}).Encode(q.ctx, r)
+	err = registry.NewEncoder(part, q.latestSchema()).Encode(q.ctx, r)
 	if mismatch, ok := errors.AsType[*subjects.MismatchError](err); ok {
 		return failure.Input(mismatch.Err, "the %s does not match schema id %d", part, mismatch.ID)
 	}
@@ -85,12 +142,15 @@ func (q *request) encode(r *records.JSONRecord, part schema.Part) error {
 
 // replayRecord copies a record's bytes and timestamp to a topic. It keeps the partition if the topics have as many.
 func replayRecord(q *request) (any, error) {
-	var body struct{ To string }
+	var body struct{ To, Seen string }
 	if err := q.decode(&body); err != nil {
 		return nil, err
 	}
 	r, err := q.readRecord()
 	if err != nil {
+		return nil, err
+	}
+	if err := checkSeen("the record", body.Seen, recordVersion(r)); err != nil {
 		return nil, err
 	}
 	if outcome := records.OutcomeOf(q.ctx, q.client, r); outcome != records.Committed {

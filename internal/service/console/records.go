@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"hash/crc32"
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -20,6 +21,7 @@ func recordRoutes() []route {
 		{"GET /records/export/report", reads, reportExport},
 		{"GET /record", reads, describeRecord},
 		{"GET /record/bytes", reads, downloadRecord},
+		{"GET /topic/schemas", reads, showTopicSchemas},
 		{"POST /records/produce", changes, produceRecord},
 		{"POST /record/replay", changes, replayRecord},
 	}
@@ -84,6 +86,11 @@ func (q *request) readRecord() (*kgo.Record, error) {
 	return found, err
 }
 
+// recordVersion tells a record from the one at the same offset in a new topic with the same name.
+func recordVersion(r *kgo.Record) string {
+	return versionOf(r.Timestamp.UnixMilli(), crc32.ChecksumIEEE(r.Key), crc32.ChecksumIEEE(r.Value))
+}
+
 func describeRecord(q *request) (any, error) {
 	r, err := q.readRecord()
 	if err != nil {
@@ -95,6 +102,7 @@ func describeRecord(q *request) (any, error) {
 	}
 
 	p := decoder.detail(r)
+	p.Version = recordVersion(r)
 	if r.Attrs.IsTransactional() {
 		p.Outcome = records.OutcomeOf(q.ctx, q.client, r)
 	}

@@ -76,21 +76,45 @@ func listSubjects(q *request) (any, error) {
 	return list{rows, len(names)}, nil
 }
 
+// subjectHistory has the numbers of a subject's versions. Those that are not live are soft-deleted.
+type subjectHistory struct {
+	Versions []int `json:"versions"`
+	Live     []int `json:"live"`
+	// Version is what actions on the subject bring back as seen.
+	Version string `json:"version"`
+}
+
 func describeSubject(q *request) (any, error) {
 	name := q.query.Get("name")
 	r, err := q.registryFor(name)
 	if err != nil {
 		return nil, err
 	}
-	all, err := r.Numbers(q.ctx, name, true)
-	if err != nil {
-		return nil, err
+	return readHistory(q, r, name)
+}
+
+func readHistory(q *request, r *subjects.Registry, subject string) (h subjectHistory, err error) {
+	if h.Versions, err = r.Numbers(q.ctx, subject, true); err != nil {
+		return h, err
 	}
-	live, err := r.Numbers(q.ctx, name, false)
+	live, err := r.Numbers(q.ctx, subject, false)
 	if err != nil && failure.From(err).Code != failure.CodeNotFound {
-		return nil, err
+		return h, err
 	}
-	return map[string][]int{"versions": all, "live": append([]int{}, live...)}, nil
+	h.Live = append([]int{}, live...)
+
+	// A subject that was deleted for good and registered again has the same numbers.
+	newest, err := r.Get(q.ctx, subject, slices.Max(h.Versions), true)
+	h.Version = versionOf(h.Versions, h.Live, newest.ID)
+	return h, err
+}
+
+func checkSubjectSeen(q *request, r *subjects.Registry, subject, seen string) error {
+	current, err := readHistory(q, r, subject)
+	if err != nil {
+		return err
+	}
+	return checkSeen("subject "+subject, seen, current.Version)
 }
 
 // schemaVersion returns the version of a subject that a parameter of the query names. A number also finds a soft-deleted one.
@@ -143,13 +167,19 @@ func showLevel(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.Level(q.ctx, q.query.Get("name"))
+
+	type shown struct {
+		subjects.Compatibility
+		Version string `json:"version"`
+	}
+	level, err := r.Level(q.ctx, q.query.Get("name"))
+	return shown{level, versionOf(level)}, err
 }
 
 func setLevel(q *request) (any, error) {
 	var body struct {
-		Name  string
-		Level string // "" resets it
+		Name, Seen string
+		Level      string // "" resets it
 	}
 	if err := q.decode(&body); err != nil {
 		return nil, err
@@ -158,6 +188,15 @@ func setLevel(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	current, err := r.Level(q.ctx, body.Name)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkSeen("the compatibility level", body.Seen, versionOf(current)); err != nil {
+		return nil, err
+	}
+
 	if body.Level == "" {
 		return nil, r.ResetLevel(q.ctx, body.Name)
 	}
@@ -176,6 +215,8 @@ func readDraft(q *request) (r *subjects.Registry, subject string, d subjects.Dra
 		Name, Schema string
 		Type         schema.Type
 		References   []string // as NAME=SUBJECT[:VERSION]
+		// Seen is set if the text began as a copy of the latest version, because it would undo what a later one has changed.
+		Seen string
 	}
 	if err := q.decode(&body); err != nil {
 		return nil, "", d, err
@@ -189,6 +230,9 @@ func readDraft(q *request) (r *subjects.Registry, subject string, d subjects.Dra
 		d.References = append(d.References, reference)
 	}
 	r, err = q.registryFor(body.Name)
+	if err == nil && body.Seen != "" {
+		err = checkSubjectSeen(q, r, body.Name, body.Seen)
+	}
 	return r, body.Name, d, err
 }
 
@@ -214,8 +258,10 @@ func registerSchema(q *request) (any, error) {
 
 func deleteSubject(q *request) (any, error) {
 	var body struct {
-		Name      string
-		Version   uint32 // 0 means the whole subject
+		Name, Seen string
+		Version    uint32
+		// All deletes the whole subject. A missing version does not, because that may be a mistake.
+		All       bool
 		Permanent bool
 	}
 	if err := q.decode(&body); err != nil {
@@ -223,6 +269,13 @@ func deleteSubject(q *request) (any, error) {
 	}
 	r, err := q.registryFor(body.Name)
 	if err != nil {
+		return nil, err
+	}
+
+	if body.All == (body.Version > 0) {
+		return nil, failure.Invalid("nothing was deleted from subject %s; name either one version or all", body.Name)
+	}
+	if err := checkSubjectSeen(q, r, body.Name, body.Seen); err != nil {
 		return nil, err
 	}
 	return nil, r.Delete(q.ctx, body.Name, int(body.Version), body.Permanent)

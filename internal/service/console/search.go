@@ -145,7 +145,7 @@ func (s *search) filter() func(*kgo.Record) bool {
 	}
 	return func(r *kgo.Record) bool {
 		if s.decoder.ignoresSchema(r) {
-			s.undecoded.Add(r, errRaw)
+			s.undecoded.Add(r, errNoRegistry)
 		}
 		if !s.decoder.applies(r) {
 			return s.matcher.Match(r)
@@ -155,8 +155,16 @@ func (s *search) filter() func(*kgo.Record) bool {
 		if err != nil {
 			s.undecoded.Add(r, err)
 		}
-		return s.matcher.Match(&decoded.Record)
+		return s.matcher.MatchDecoded(&decoded)
 	}
+}
+
+// decode converts a record of the result. What cannot be decoded keeps its bytes.
+func (s *search) decode(r *kgo.Record) records.Decoded {
+	decoded, fault := s.decoder.decode(r)
+	s.countUndecoded(r, fault)
+
+	return decoded
 }
 
 // countUndecoded counts a record of the result that could not be decoded, unless filter has. reason may be nil.

@@ -120,7 +120,8 @@ func describeTopic(q *request) (any, error) {
 
 	type page struct {
 		topics.Description
-		IsDelayTopic bool `json:"is_delay_topic"`
+		Version      string `json:"version"`
+		IsDelayTopic bool   `json:"is_delay_topic"`
 		// Format is what the page decodes keys and values as, unless the user chooses.
 		Format string `json:"format"`
 		// ClosedTabs are those that the user lacks the rights for.
@@ -130,7 +131,7 @@ func describeTopic(q *request) (any, error) {
 	describe := func() topics.Description {
 		return topics.Describe(q.ctx, q.client, []kadm.TopicDetail{t}, q.client.Now(), 0, false)[0]
 	}
-	p := page{Description: describe(), IsDelayTopic: len(delayed) > 0}
+	p := page{Description: describe(), Version: topicVersion(t), IsDelayTopic: len(delayed) > 0}
 
 	hasLeader := func(index int32) bool { return t.Partitions[index].Leader >= 0 }
 	if slices.ContainsFunc(p.Unread, hasLeader) {
@@ -148,17 +149,9 @@ func describeTopic(q *request) (any, error) {
 // listReaders returns the groups of all types that have offsets in a topic, with only those offsets.
 func listReaders(q *request) (any, error) {
 	topic := q.query.Get("name")
-	rows, some, err := groups.List(q.ctx, q.client)
+	reading, some, err := shares.Reading(q.ctx, q.client, topic)
 	if err != nil {
-		return nil, failure.Wrap(err, "could not list the groups")
-	}
-
-	var reading []groups.Description
-	for _, g := range shares.DescribeAny(q.ctx, q.client, rows, groups.WithOffsets) {
-		g.Offsets = slices.DeleteFunc(g.Offsets, func(o groups.Offset) bool { return o.Topic != topic })
-		if len(g.Offsets) > 0 {
-			reading = append(reading, g)
-		}
+		return nil, err
 	}
 	groups.AddTimes(q.ctx, q.client, reading)
 
@@ -186,24 +179,43 @@ func listLetterWriters(q *request) (any, error) {
 	return shares.WithLetterTopic(q.ctx, q.client, q.query.Get("name"))
 }
 
-func describeTopicConfig(q *request) (any, error) {
-	name := q.query.Get("name")
-	config := settings.Describe(q.ctx, q.client, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{name}, Documentation: true})[name]
+// topicConfig is the configuration of a topic.
+type topicConfig struct {
+	Rows    []settings.Row `json:"rows"`
+	Version string         `json:"version"`
+}
+
+func describeTopicConfig(q *request) (any, error) { return q.readTopicConfig(q.query.Get("name")) }
+
+func (q *request) readTopicConfig(name string) (topicConfig, error) {
+	query := settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{name}, Documentation: true}
+	config := settings.Describe(q.ctx, q.client, query)[name]
 	if f := config.Failure("could not read the configuration of topic %s", name); f != nil {
-		return nil, f
+		return topicConfig{}, f
 	}
-	return config.Rows, nil
+
+	t, err := topics.FindOne(q.ctx, q.client, name)
+	return topicConfig{config.Rows, configVersion(t, config)}, err
 }
 
 // alterTopicConfig sets a key, or resets it if the value is null.
 func alterTopicConfig(q *request) (any, error) {
 	var body struct {
-		Name, Key string
-		Value     *string
+		Name, Key, Seen string
+		Value           *string
 	}
 	if err := q.decode(&body); err != nil {
 		return nil, err
 	}
+
+	current, err := q.readTopicConfig(body.Name)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkSeen("the configuration of topic "+body.Name, body.Seen, current.Version); err != nil {
+		return nil, err
+	}
+
 	change := configChange(body.Key, body.Value)
 	outcome := settings.Alter(q.ctx, q.client, kmsg.ConfigResourceTypeTopic, []string{body.Name}, []settings.Change{change}, false)[0]
 	if f := outcome.Failure("could not change topic %s", body.Name); f != nil {
@@ -241,10 +253,27 @@ func createTopic(q *request) (any, error) {
 
 // deleteTopic returns until when the topic can be restored, in ms since 1970, or 0.
 func deleteTopic(q *request) (any, error) {
-	var body struct{ Name string }
+	var body struct {
+		Name, Seen string
+		// Empty says that the user was shown no records. Their number would not do, because it changes all the time.
+		Empty bool
+	}
 	if err := q.decode(&body); err != nil {
 		return nil, err
 	}
+
+	t, err := q.findSeenTopic(body.Name, body.Seen)
+	if err != nil {
+		return nil, err
+	}
+	if body.Empty && !q.isEmpty(t) {
+		return nil, &failure.Error{
+			Code: failure.CodeRefused,
+			What: "nothing was deleted, because topic " + body.Name + " was shown as empty, and may have records now",
+			Try:  "check who writes to it, and decide again",
+		}
+	}
+
 	results, err := topics.Delete(q.ctx, q.client, topics.Doomed{Names: []string{body.Name}})
 	if err != nil || len(results) == 0 {
 		return nil, err

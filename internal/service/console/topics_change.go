@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/impact"
 	"github.com/klamm/klamm/internal/client/reassign"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
@@ -30,8 +31,8 @@ func topicChangeRoutes() []route {
 // addPartitions takes the new total, so that a request that is sent twice adds them once.
 func addPartitions(q *request) (any, error) {
 	var body struct {
-		Name string
-		To   int32
+		Name, Seen string
+		To         int32
 	}
 	if err := q.decode(&body); err != nil {
 		return nil, err
@@ -39,6 +40,9 @@ func addPartitions(q *request) (any, error) {
 
 	t, err := topics.FindOne(q.ctx, q.client, body.Name)
 	if err != nil || int(body.To) == len(t.Partitions) {
+		return nil, err
+	}
+	if err := checkSeen("topic "+t.Topic, body.Seen, topicVersion(t)); err != nil {
 		return nil, err
 	}
 	if int(body.To) < len(t.Partitions) {
@@ -54,9 +58,6 @@ func addPartitions(q *request) (any, error) {
 func planReplicas(q *request, name string, replicas int64) ([]placement.Move, error) {
 	if replicas < 1 || replicas > math.MaxInt16 {
 		return nil, failure.Invalid("a partition needs from 1 to %d replicas", math.MaxInt16)
-	}
-	if _, err := topics.FindOne(q.ctx, q.client, name); err != nil {
-		return nil, err
 	}
 
 	state, err := reassign.Look(q.ctx, q.client)
@@ -78,21 +79,38 @@ func previewReplicas(q *request) (any, error) {
 		return nil, err
 	}
 
-	moves, err := planReplicas(q, q.query.Get("name"), replicas)
+	t, err := topics.FindOne(q.ctx, q.client, q.query.Get("name"))
+	if err != nil {
+		return nil, err
+	}
+	moves, err := planReplicas(q, t.Topic, replicas)
 	if err != nil {
 		return nil, err
 	}
 
+	type replicasPlan struct {
+		movePlan
+		Version string `json:"version"`
+	}
 	page, err := paginate(q, moves)
-	return movePlan{list: list{reassign.Describe(page), len(moves)}, Bytes: bytesToCopy(moves)}, err
+	plan := movePlan{list: list{reassign.Describe(page), len(moves)}, Bytes: bytesToCopy(moves)}
+	return replicasPlan{plan, replicasVersion(t)}, err
 }
 
 func changeReplicas(q *request) (any, error) {
 	var body struct {
-		Name     string
-		Replicas int64
+		Name, Seen string
+		Replicas   int64
 	}
 	if err := q.decode(&body); err != nil {
+		return nil, err
+	}
+
+	t, err := topics.FindOne(q.ctx, q.client, body.Name)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkSeen("the placement of topic "+t.Topic, body.Seen, replicasVersion(t)); err != nil {
 		return nil, err
 	}
 
@@ -108,14 +126,9 @@ func changeReplicas(q *request) (any, error) {
 	return list{Total: len(started)}, firstFailure(fails)
 }
 
-func planTrim(q *request, name string, to topics.Trim) ([]topics.PartitionTrim, error) {
-	t, err := topics.FindOne(q.ctx, q.client, name)
-	if err != nil {
-		return nil, err
-	}
-
-	policy := settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{name}, Keys: []string{"cleanup.policy"}}
-	if f := topics.Undeletable(name, settings.Describe(q.ctx, q.client, policy)[name]); f != nil {
+func planTrim(q *request, t kadm.TopicDetail, to topics.Trim) ([]topics.PartitionTrim, error) {
+	policy := settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{t.Topic}, Keys: []string{"cleanup.policy"}}
+	if f := topics.Undeletable(t.Topic, settings.Describe(q.ctx, q.client, policy)[t.Topic]); f != nil {
 		return nil, f
 	}
 	return to.Plan(q.ctx, q.client, t)
@@ -128,14 +141,24 @@ func previewTrim(q *request) (any, error) {
 		return nil, failure.Input(err, "%s is not a position", before)
 	}
 
-	return planTrim(q, q.query.Get("name"), to)
+	t, err := topics.FindOne(q.ctx, q.client, q.query.Get("name"))
+	if err != nil {
+		return nil, err
+	}
+	cuts, err := planTrim(q, t, to)
+	if err != nil {
+		return nil, err
+	}
+
+	warnings := impact.OfTrim(q.ctx, q.client, t.Topic, cuts)
+	return map[string]any{"cuts": cuts, "warnings": warnings, "version": topicVersion(t)}, nil
 }
 
 // trimTopic takes the offsets of the preview, so that it deletes nothing that the user has not seen counted.
 func trimTopic(q *request) (any, error) {
 	var body struct {
-		Name   string
-		Starts []struct {
+		Name, Seen string
+		Starts     []struct {
 			Partition int32
 			Offset    int64 `json:",string"`
 		}
@@ -144,11 +167,16 @@ func trimTopic(q *request) (any, error) {
 		return nil, err
 	}
 
+	t, err := q.findSeenTopic(body.Name, body.Seen)
+	if err != nil {
+		return nil, err
+	}
+
 	to := topics.Trim{Offset: -1, Only: map[int32]int64{}}
 	for _, start := range body.Starts {
 		to.Only[start.Partition] = start.Offset
 	}
-	cuts, err := planTrim(q, body.Name, to)
+	cuts, err := planTrim(q, t, to)
 	if err != nil {
 		return nil, err
 	}

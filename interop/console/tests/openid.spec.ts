@@ -120,8 +120,8 @@ test('only a valid login at the provider begins a session, which follows its gro
     provider.accounts.set('ann', ['support']);
     await expect.poll(() => isAllowed(page, klamm, '/records/produce', 'payments.orders')).toBe(false);
 
-    const data = { name: 'payments.orders' };
-    await expect.poll(async () => (await page.request.post(`${klamm.url}/api/v1/topic/delete`, { data })).status()).toBe(403);
+    const data = { topic: 'payments.orders', line: '{"value":"v"}', raw: true };
+    await expect.poll(async () => (await page.request.post(`${klamm.url}/api/v1/records/produce`, { data })).status()).toBe(403);
   });
 });
 

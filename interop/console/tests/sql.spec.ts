@@ -143,7 +143,8 @@ test('the services get the login of the user, and decide by their rights', {
   await expect(page.getByRole('main')).toContainText('"string"');
   await expect(page.getByRole('button', { name: 'Delete subject' })).toHaveCount(0);
 
-  const refusal = await page.request.post(`${klamm.url}/api/v1/subject/delete`, { data: { name: 'open-key' } });
+  const { version: seen } = (await (await page.request.get(`${klamm.url}/api/v1/subject?name=open-key`)).json()) as { version: string };
+  const refusal = await page.request.post(`${klamm.url}/api/v1/subject/delete`, { data: { name: 'open-key', all: true, seen } });
   expect(refusal.status()).toBe(403);
   expect(await refusal.text()).toContain('open');
   expect(klamm.run(['schema', 'list', '-o', 'name'])).toContain('open-key');

@@ -49,7 +49,7 @@ function parse(typed: string): Position | undefined {
 
 // The server knows more spellings of a time, but it would read them in its own zone.
 function refuse(typed: string): Position {
-  return { text: '', problem: `${typed.trim()} is not an offset, a duration such as -1h, or a time such as 2026-01-31 15:04.` };
+  return { text: '', problem: `"${typed.trim()}" is not an offset, a duration such as -1h, or a time such as 2026-01-31 15:04.` };
 }
 
 /** Reads an offset, a duration or a time. A time without an offset gets the one that the browser's zone has at that time. */

@@ -19,13 +19,14 @@ export function LevelDialog({ subject, current, onClose }: { subject: string; cu
   const [level, setLevel] = useState(subject !== '' && current.source === 'default' ? '' : current.level);
   const command = useSchemaCommand();
   const inherit: Choices = subject === '' ? [] : [['', "The registry's default"]];
-  const run = async (): Promise<string> => {
-    await post('/subject/level', { name: subject, level });
+  const run = async (seen: string): Promise<string> => {
+    await post('/subject/level', { name: subject, level, seen });
     return level === '' ? `${subject} has the default compatibility.` : `Set the compatibility to ${level}.`;
   };
   return (
     <ActionDialog title={subject === '' ? 'Set the default compatibility' : `Set the compatibility of ${subject}`} submit="Save" run={run} onClose={onClose}
-      command={command('compat', subject === '' ? [] : [subject], { set: level, reset: level === '' })}>
+      version={current.version} command={command('compat', subject === '' ? [] : [subject], { set: level, reset: level === '' })}>
+      <p>It is {current.level} now{subject !== '' && current.source === 'default' && ', by default'}.</p>
       <Select label="Level" value={level} onChange={setLevel} choices={[...inherit, ...Object.keys(meanings)]}
         hint={meanings[level] ?? "The subject's own settings are removed."} />
     </ActionDialog>

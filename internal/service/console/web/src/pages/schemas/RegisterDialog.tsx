@@ -1,13 +1,14 @@
 import { useQuery } from '@tanstack/react-query';
-import { useState, type ReactNode } from 'react';
+import type { ReactNode } from 'react';
 import { post } from '../../lib/api';
+import { useDraft } from '../../lib/draft';
 import { href, navigate } from '../../lib/router';
 import { visible } from '../../lib/text';
 import { ActionDialog } from '../../ui/Action';
 import { Field, Select, TextArea } from '../../ui/Field';
-import { Failure } from '../../ui/States';
+import { Failure, Notes } from '../../ui/States';
 import { Status } from '../../ui/Text';
-import { formats, useSchemaCommand, type Version } from './api';
+import { formats, useSchemaCommand, type History, type Version } from './api';
 
 interface Draft {
   name: string;
@@ -50,30 +51,58 @@ function Check({ draft }: { draft: Draft }): ReactNode {
   );
 }
 
-/** Registers a schema. With a subject, that is fixed; with its latest version, the text begins as a copy of it. */
-export function RegisterDialog({ subject, latest, onClose }: { subject?: string; latest?: Version; onClose: () => void }): ReactNode {
-  const [name, setName] = useState(subject ?? '');
-  const [type, setType] = useState(latest?.type ?? 'AVRO');
-  const [schema, setSchema] = useState(latest?.schema ?? '');
-  const [written, setWritten] = useState(latest?.references.map((r) => `${r.name}=${r.subject}:${r.version}`).join('\n') ?? '');
+interface RegisterProps {
+  /** Without it, the user names the subject. */
+  subject?: string;
+  /** These are set if the subject exists. The text begins as a copy of the latest version. */
+  history?: History;
+  latest?: Version;
+  onClose: () => void;
+}
+
+/** Registers a schema. */
+export function RegisterDialog({ subject, history, latest, onClose }: RegisterProps): ReactNode {
+  const [typed, change, discard] = useDraft(`schema ${subject ?? ''}`, {
+    name: '',
+    type: latest?.type ?? 'AVRO',
+    schema: latest?.schema ?? '',
+    references: latest?.references.map((r) => `${r.name}=${r.subject}:${r.version}`).join('\n') ?? '',
+    copied: latest?.id ?? 0,
+  });
   const command = useSchemaCommand();
-  const draft: Draft = { name, type, schema, references: written.split('\n').map((line) => line.trim()).filter(Boolean) };
-  const file = files[type] ?? 'schema';
-  const run = async (): Promise<string> => {
-    const { exists, version } = await post<Verdict>('/subject/register', draft);
+
+  const name = subject ?? typed.name.trim();
+  const references = typed.references.split('\n').map((line) => line.trim()).filter(Boolean);
+  const draft: Draft = { name, type: typed.type, schema: typed.schema, references };
+  const file = files[draft.type] ?? 'schema';
+
+  const close = (): void => {
+    discard();
+    onClose();
+  };
+  const run = async (seen: string): Promise<string> => {
+    const { exists, version } = await post<Verdict>('/subject/register', { ...draft, seen });
     if (subject === undefined || latest) navigate(href(['schemas', name], { version: version ?? undefined }));
     return exists ? `${name} has this schema already.` : `Registered ${version === null ? 'a version' : `version ${version}`} of ${name}.`;
   };
+
+  const isBehind = latest !== undefined && latest.id !== typed.copied;
   return (
-    <ActionDialog title={subject === undefined ? 'Register a schema' : `Register a version of ${subject}`} submit="Register" wide run={run} onClose={onClose}
-      command={command('create', [name || 'SUBJECT', file], { type: type.toLowerCase(), reference: draft.references })}>
+    <ActionDialog title={subject === undefined ? 'Register a schema' : `Register a version of ${subject}`} submit="Register" wide
+      run={run} onClose={close} version={history?.version}
+      command={command('create', [name || 'SUBJECT', file], { type: draft.type.toLowerCase(), reference: references })}>
       <div className="row">
-        {subject === undefined && <Field label="Subject" placeholder="orders-value" required value={name} onChange={setName} />}
-        <Select label="Format" value={type} onChange={setType} choices={Object.entries(formats)} />
+        {subject === undefined && (
+          <Field label="Subject" placeholder="orders-value" required value={typed.name} onChange={(text) => change({ name: text })} />
+        )}
+        <Select label="Format" value={draft.type} onChange={(type) => change({ type })} choices={Object.entries(formats)} />
       </div>
-      <TextArea label="Schema" rows={11} required value={schema} onChange={setSchema} hint={`The command reads this text from ${file}.`} />
-      <TextArea label="References" rows={Math.max(draft.references.length, 1)} value={written} onChange={setWritten}
+      <TextArea label="Schema" rows={9} required value={draft.schema} onChange={(schema) => change({ schema })}
+        hint={`The command reads this text from ${file}.`} />
+      <TextArea label="References" rows={Math.max(references.length, 1)} value={typed.references}
+        onChange={(text) => change({ references: text })}
         hint="NAME=SUBJECT:VERSION, one on each line. An import without one gets the latest version of the subject with its name." />
+      {isBehind && <Notes notes={[`this text began as a copy of another version, and lacks the changes of version ${latest.version}`]} />}
       <div aria-live="polite"><Check draft={draft} /></div>
     </ActionDialog>
   );

@@ -16,16 +16,22 @@ import { formats, useSchemaCommand, type Compatibility, type History, type Versi
 
 function Versions({ name, history, newest }: { name: string; history: History; newest: number }): ReactNode {
   const number = useParam('version') || String(newest);
-  const version = useGet<Version>('/subject/version', { name, version: number }, { keep: true });
+  const version = useGet<Version>('/subject/version', { name, version: number, of: history.version }, { keep: true });
   const command = useSchemaCommand();
+
+  // Only the answer has the number: the URL may say latest, or something that is no version at all.
+  const current = version.isPlaceholderData ? undefined : version.data?.version;
   return (
     <>
       <div className="row">
-        <VersionSelect label="Version" history={history} value={number} onChange={(value) => setParams({ version: value }, true)} />
+        <VersionSelect label="Version" history={history} value={String(current ?? number)}
+          onChange={(value) => setParams({ version: value }, true)} />
         <span className="grow" />
-        <ActionButton action="/subject/delete" on={name} label="Delete version" kind="danger">
-          {(close) => <DeleteDialog subject={name} version={Number(number)} history={history} onClose={close} />}
-        </ActionButton>
+        {version.data && (
+          <ActionButton action="/subject/delete" on={name} label="Delete version" kind="danger">
+            {(close) => <DeleteDialog subject={name} version={version.data.version} history={history} onClose={close} />}
+          </ActionButton>
+        )}
       </div>
       <Loaded query={version}>
         {(shown) => (
@@ -42,9 +48,10 @@ function Versions({ name, history, newest }: { name: string; history: History; n
 /** A subject: its versions, and the changes between any two. */
 export function Subject({ name, tab }: { name: string; tab?: string }): ReactNode {
   const subject = useGet<History>('/subject', { name }, { every: 10_000 });
-  const history = subject.isError ? undefined : subject.data;
+  const history = subject.data;
   const newest = history?.live.at(-1) ?? history?.versions.at(-1) ?? 0;
-  const latest = useGet<Version>('/subject/version', { name, version: newest }, { enabled: newest > 0, keep: true }).data;
+  const params = { name, version: newest, of: history?.version }; // a new subject has other schemas under the same numbers
+  const latest = useGet<Version>('/subject/version', params, { enabled: newest > 0, keep: true }).data;
   const level = useGet<Compatibility>('/subject/level', { name }).data;
   const facts = history && latest && [
     formats[latest.type] ?? latest.type,
@@ -66,7 +73,7 @@ export function Subject({ name, tab }: { name: string; tab?: string }): ReactNod
             </ActionButton>
           )}
           <ActionButton action="/subject/register" on={name} label="Register version" kind="primary">
-            {(close) => <RegisterDialog subject={name} latest={latest} onClose={close} />}
+            {(close) => <RegisterDialog subject={name} history={history} latest={latest} onClose={close} />}
           </ActionButton>
         </>
       )}

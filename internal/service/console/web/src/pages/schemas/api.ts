@@ -23,12 +23,15 @@ export interface Version {
 export interface History {
   versions: number[];
   live: number[];
+  /** What actions on the subject send as seen. */
+  version: string;
 }
 
 /** The compatibility level that applies to a subject, and where it is set. */
 export interface Compatibility {
   level: string;
   source: 'subject' | 'default';
+  version: string;
 }
 
 /** The names of the formats, by the registry's codes. */

@@ -30,39 +30,55 @@ function readable(key: string, value: string | null): string {
   return key.endsWith('.ms') ? duration(Number(value) / 1000) : key.endsWith('.bytes') ? bytes(value) : '';
 }
 
-function EditDialog({ topic, setting, onClose }: { topic: string; setting: Setting; onClose: () => void }): ReactNode {
-  const [value, setValue] = useState(setting.value ?? '');
-  const [reset, setReset] = useState(false);
+/** Returns a value without the separators and the space that readable puts into a duration or a size. */
+function compact(key: string, typed: string): string {
+  const value = typed.trim();
+  return /\.(ms|bytes)$/.test(key) && /^\d{1,3}(,\d{3})*(\.\d+)? [a-z]+$/i.test(value) ? value.replace(/[, ]/g, '') : value;
+}
+
+function EditDialog(props: { topic: string; setting: Setting; version: string; onClose: () => void }): ReactNode {
+  const { topic, setting, version, onClose } = props;
   const { key } = setting;
-  const settled = useSettled(value.trim());
-  const { impact, pending } = useImpact(topic, reset ? { key, reset } : { key, value: settled });
-  const run = async (): Promise<string> => {
-    await post('/topic/config', { name: topic, key, value: reset ? null : value.trim() });
+  const [typed, setTyped] = useState(setting.value ?? '');
+  const [reset, setReset] = useState(false);
+  const value = compact(key, typed);
+  const settled = useSettled(value);
+
+  // The version makes it ask again, because what a value deletes depends on the other keys.
+  const impact = useImpact(topic, reset ? { key, reset, version } : { key, value: settled, version });
+  const loss = impact.data?.loss;
+
+  const run = async (seen: string): Promise<string> => {
+    await post('/topic/config', { name: topic, key, value: reset ? null : value, seen });
     return `Changed ${key}.`;
   };
   return (
-    <ActionDialog title={`Change ${key}`} submit="Change" run={run} onClose={onClose}
-      command={klamm('topic alter', [topic], reset ? { unset: key } : { set: `${key}=${value.trim()}` })}
-      disabled={pending || settled !== value.trim()} loss={impact?.loss ? `This deletes ${impact.loss}.` : undefined}>
+    <ActionDialog title={`Change ${key}`} submit="Change" run={run} onClose={onClose} version={version} needs={[impact]}
+      command={klamm('topic alter', [topic], reset ? { unset: key } : { set: `${key}=${value}` })}
+      disabled={impact.isPlaceholderData || settled !== value} loss={loss ? `This deletes ${loss}.` : undefined}>
       {/* Kafka's descriptions have HTML tags. */}
       {setting.documentation && <p className="muted">{setting.documentation.replace(/<\/?[a-z][^>]*>/g, '')}</p>}
-      <Field label="Value" value={value} onChange={setValue} disabled={reset} hint={readable(key, value.trim()) || '\u00a0'} />
+      {!setting.sensitive && <p>It is <Text value={setting.value} /> now.</p>}
+      <Field label="Value" value={typed} onChange={setTyped} disabled={reset} hint={readable(key, value) || '\u00a0'} />
       {isOwn(setting) && <Checkbox label="Use the cluster's default" checked={reset} onChange={setReset} />}
-      <Notes notes={impact?.warnings} />
+      <Notes notes={impact.data?.warnings} />
+      {loss && key.startsWith('retention.') && (
+        <p>Retention deletes whole segments, so records can stay beyond it. To delete them now, use Trim on the tab Partitions.</p>
+      )}
     </ActionDialog>
   );
 }
 
 /** The configuration of a topic, with its own keys first. */
 export function Config({ topic }: { topic: string }): ReactNode {
-  const settings = useGet<Setting[] | null>('/topic/config', { name: topic });
+  const settings = useGet<{ rows: Setting[]; version: string }>('/topic/config', { name: topic });
   const filter = useParam('filter').trim().toLowerCase();
   return (
     <>
       <Filter label="Filter keys" />
       <Loaded query={settings}>
-        {(all) => {
-          const rows = (all ?? []).filter(({ key }) => key.includes(filter)).toSorted((x, y) => Number(isOwn(y)) - Number(isOwn(x)));
+        {({ rows: all, version }) => {
+          const rows = all.filter(({ key }) => key.includes(filter)).toSorted((x, y) => Number(isOwn(y)) - Number(isOwn(x)));
           if (rows.length === 0) return <Empty title="No key matches" />;
           return (
             <Table label="Configuration" rows={rows} rowKey={({ key }) => key} columns={[
@@ -81,7 +97,7 @@ export function Config({ topic }: { topic: string }): ReactNode {
                 cell: (setting) => !setting.read_only && (
                   <ActionButton action="/topic/config" on={topic}
                     label="Change" kind="small" name={`Change ${setting.key}`}>
-                    {(close) => <EditDialog topic={topic} setting={setting} onClose={close} />}
+                    {(close) => <EditDialog topic={topic} setting={setting} version={version} onClose={close} />}
                   </ActionButton>
                 ),
               },

@@ -33,7 +33,7 @@ function RestoreDialog({ topic, onClose }: { topic: DeletedTopic; onClose: () =>
     <ActionDialog title={`Restore topic ${topic.name}`} submit="Restore" run={run} onClose={onClose}
       command={klamm('topic restore', [from], { as })}>
       <Field label="Name" value={typed} onChange={setTyped} required
-        hint="The topic comes back with its records and its configuration." />
+        hint="The topic comes back with its records, its configuration and the offsets of its groups." />
     </ActionDialog>
   );
 }

@@ -7,7 +7,8 @@ import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Checkbox, Field, Select, type Choices } from '../../ui/Field';
 import { Failure, Notes } from '../../ui/States';
 import { Table, type Column } from '../../ui/Table';
-import { Brief } from './RecordPanel';
+import { readKey } from './key';
+import { Brief, Key } from './RecordPanel';
 import { recordID, type RecordPreview } from './topic';
 
 type By = 'key' | 'offset' | 'cel';
@@ -45,9 +46,17 @@ const columns: Column<Row>[] = [
   { title: 'Topic', cell: (r) => r.topic },
   { title: 'Partition', kind: 'number', cell: (r) => r.partition },
   { title: 'Offset', kind: 'number', cell: (r) => offset(r.offset) },
-  { title: 'Key', kind: 'code', cell: (r) => <Brief part={r.key} /> },
+  { title: 'Key', kind: 'code', cell: (r) => <Key part={r.key} /> },
   { title: 'Value', kind: 'text', cell: (r) => <Brief part={r.value} /> },
 ];
+
+/** Returns a selection without the form in which the list shows its key. */
+function resolved(selection: Selection): Selection {
+  if (selection.by !== 'key') return selection;
+
+  const { text, hex } = readKey(selection.text);
+  return { ...selection, text, format: hex ? 'hex' : selection.format };
+}
 
 function flagsOf({ by, text, format, all_versions: allVersions }: Selection): Flags {
   switch (by) {
@@ -82,7 +91,7 @@ function lossOf(plan: Plan | undefined): string {
 /** A search can read the whole topic, so it begins only with its button. The dialog erases only what that has found. */
 function EraseDialog({ name, onClose }: { name: string; onClose: () => void }): ReactNode {
   const [selection, setSelection] = useState<Selection>({ by: 'key', text: '', format: '', all_versions: false });
-  const search = useMutation({ mutationFn: (s: Selection) => post<Plan>('/topic/erase/preview', { name, ...s }), gcTime: 0 });
+  const search = useMutation({ mutationFn: (s: Selection) => post<Plan>('/topic/erase/preview', { name, ...resolved(s) }), gcTime: 0 });
   const plan = search.data;
 
   const change = (changed: Partial<Selection>): void => {
@@ -90,14 +99,14 @@ function EraseDialog({ name, onClose }: { name: string; onClose: () => void }): 
     setSelection({ ...selection, ...changed });
   };
   const run = async (): Promise<string> => {
-    await post('/topic/erase', { name, ...selection, fingerprint: plan?.fingerprint });
+    await post('/topic/erase', { name, ...resolved(selection), fingerprint: plan?.fingerprint });
     return plan?.records ? `Erased ${plural(plan.records, 'record')}.` : 'Erased any earlier records of the key.';
   };
 
   return (
     <ActionDialog title={`Erase records of topic ${name}`} submit="Erase records" run={run} onClose={onClose} confirm={name} wide
       disabled={!plan || plan.is_empty}
-      command={klamm('topic erase', [name], { ...flagsOf(selection), confirm: name })} loss={lossOf(plan)}>
+      command={klamm('topic erase', [name], { ...flagsOf(resolved(selection)), confirm: name })} loss={lossOf(plan)}>
       <Select label="Select by" value={selection.by} onChange={(by) => change({ by: by as By, format: '', all_versions: false })}
         choices={Object.entries(ways).map(([by, { label }]) => [by, label])} />
       <Field {...ways[selection.by]} value={selection.text} onChange={(text) => change({ text })} required />

@@ -7,13 +7,13 @@ import { useSession } from '../../lib/session';
 import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Checkbox, Select } from '../../ui/Field';
 import { Notes } from '../../ui/States';
-import { columnsOf, decodingFlags, searchCommand, type Search } from './search';
-import type { Topic } from './topic';
+import { columnsOf, decodingFlags, resolved, searchCommand, type Search } from './search';
+import { useSchemas, type Topic } from './topic';
 
 interface ExportProps {
   topic: Topic;
   search: Search;
-  /** Some records have a schema. */
+  /** Some records on the page have a schema. */
   encoded: boolean;
   /** Gets the id of an export that has begun, for ExportReport. */
   onBegin: (id: string) => void;
@@ -23,26 +23,35 @@ function ExportDialog(props: ExportProps & { onClose: () => void }): ReactNode {
   const { topic, search, encoded, onBegin, onClose } = props;
   const session = useSession();
   const [format, setFormat] = useState('jsonl');
-  const [bySchema, setBySchema] = useState(encoded);
+  const [decode, setDecode] = useState(true);
+  const schemas = useSchemas(topic.name).data;
   const csv = format === 'csv';
   const run = async (): Promise<string> => {
     const id = crypto.getRandomValues(new Uint32Array(2)).join('-');
     // The browser streams it to the disk, however large it is.
-    const url = apiURL('/records/export', { ...search, raw: !bySchema, csv, id });
+    const url = apiURL('/records/export', { ...resolved(search), raw: !decode, csv, id });
     Object.assign(document.createElement('a'), { href: url, download: '' }).click();
     onBegin(id);
     return 'The download has begun.';
   };
 
+  // The server decodes each record that has a schema id. The command fails on those without one, so it decodes only if needed.
+  const bySchema = encoded || Boolean(schemas?.key || schemas?.value);
+  const hasFormat = search.key_format !== '' || search.value_format !== '';
+  const isFiltered = search.text !== '' && search.mode !== 'key';
   const command = searchCommand(search, {
     f: csv ? 'spreadsheet' : 'json',
     columns: csv && columnsOf(search).map((path) => (path.includes('"') ? `"${path.replaceAll('"', '""')}"` : path)),
-    ...decodingFlags(search, bySchema, session),
+    ...((decode || isFiltered) && decodingFlags(search, bySchema, session)),
+    raw: !decode && isFiltered && (bySchema || hasFormat),
   });
   const offline = topic.partitions
     .filter(({ partition, leader }) => leader < 0 && ['', `${partition}`].includes(search.partition))
     .map(({ partition }) => partition);
-  const exact = !bySchema && search.key_format === '' && search.value_format === '';
+  const mayDecode = session.registry !== '' || hasFormat;
+  const jsonNote = decode && mayDecode
+    ? 'Keys and values with a schema or a format become JSON, and the others stay exact.'
+    : 'Exact. klamm topic import reads it.';
   return (
     <ActionDialog title="Export records" submit="Export" run={run} onClose={onClose} command={command}>
       <p>
@@ -51,8 +60,8 @@ function ExportDialog(props: ExportProps & { onClose: () => void }): ReactNode {
       </p>
       {offline.length > 0 && <Notes notes={[`the file will lack the offline ${numbered('partition', offline)}`]} />}
       <Select label="Format" value={format} onChange={setFormat} choices={[['jsonl', 'JSON Lines'], ['csv', 'CSV']]}
-        hint={csv ? csvNote : exact ? 'Exact. klamm topic import reads it.' : 'Decoded keys and values are JSON.'} />
-      {encoded && <Checkbox label="Decode by schema" checked={bySchema} onChange={setBySchema} />}
+        hint={csv ? csvNote : jsonNote} />
+      {mayDecode && <Checkbox label="Decode keys and values" checked={decode} onChange={setDecode} />}
     </ActionDialog>
   );
 }

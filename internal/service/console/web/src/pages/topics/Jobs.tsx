@@ -1,5 +1,5 @@
 import type { ReactNode } from 'react';
-import { useGet, type List, type Params } from '../../lib/api';
+import { useGet, type List, type Params, type Query } from '../../lib/api';
 import { Link, href } from '../../lib/router';
 import { Empty, Loaded, Notes } from '../../ui/States';
 import { Table, type Column } from '../../ui/Table';
@@ -60,8 +60,7 @@ export function Jobs({ topic }: { topic: string }): ReactNode {
   );
 }
 
-/** Asks what a change of a topic would do. pending holds until there is an answer, or a failure, for these very parameters. */
-export function useImpact(topic: string, change: Params): { impact?: Impact; pending: boolean } {
-  const query = useGet<Impact>('/topic/impact', { name: topic, ...change }, { keep: true });
-  return { impact: query.data, pending: query.isPending || query.isPlaceholderData };
+/** Asks what a change of a topic would do. The answer for earlier parameters stays as a placeholder while the next loads. */
+export function useImpact(topic: string, change: Params): Query<Impact> {
+  return useGet<Impact>('/topic/impact', { name: topic, ...change }, { keep: true });
 }

@@ -1,7 +1,7 @@
 import type { ReactNode } from 'react';
 import { useGet, type Int64, type List, type Query } from '../../lib/api';
 import { klamm } from '../../lib/command';
-import { bytes, count, duration, numbered, offset, time } from '../../lib/format';
+import { bytes, count, duration, numbered, offset, time, unknown } from '../../lib/format';
 import { Link, href } from '../../lib/router';
 import { Command } from '../../ui/Command';
 import { PartitionBar, type Mark } from '../../ui/PartitionBar';
@@ -41,7 +41,8 @@ function State({ of: { leader, replicas, isr } }: { of: Partition }): ReactNode 
 
 /** The partitions of a topic, with a mark for each group. */
 export function Partitions({ topic }: { topic: Topic }): ReactNode {
-  const readers = useReaders(topic).data?.items ?? [];
+  const groups = useReaders(topic).data;
+  const readers = groups?.items ?? [];
   const page = useListParams();
   const marks = (index: number): Mark[] =>
     readers.flatMap(({ group, partitions }) => partitions.filter((at) => at.partition === index).map((at) => ({ label: group, offset: at.committed_offset })));
@@ -54,13 +55,14 @@ export function Partitions({ topic }: { topic: Topic }): ReactNode {
         <Trim topic={topic} />
         <EmptyTopic topic={topic} />
       </div>
+      <Notes notes={groups?.notes} />
       <Table label="Partitions" rows={topic.partitions.slice(page.offset, page.offset + page.limit)} rowKey={(p) => p.partition} columns={[
         { title: 'Partition', cell: (p) => <Link to={href(['topics', topic.name], { partition: p.partition })}>{p.partition}</Link> },
         { title: 'State', cell: (p) => <State of={p} /> },
         { title: 'Start', kind: 'number', cell: (p) => offset(p.start_offset) },
         {
           title: 'Groups', hint: 'A mark for each group; the coloured part is unread',
-          cell: (p) => <PartitionBar start={p.start_offset} end={p.end_offset} marks={marks(p.partition)} />,
+          cell: (p) => (groups ? <PartitionBar start={p.start_offset} end={p.end_offset} marks={marks(p.partition)} /> : unknown),
         },
         { title: 'End', kind: 'number', cell: (p) => offset(p.end_offset) },
         { title: 'Size', kind: 'number', cell: (p) => <Amount text={bytes(p.bytes)} /> },

@@ -11,6 +11,7 @@ import { Command, CopyButton } from '../../ui/Command';
 import { Field } from '../../ui/Field';
 import { Loaded } from '../../ui/States';
 import { Code, Facts, Status, Text } from '../../ui/Text';
+import { showKey } from './key';
 import { decodingFlags, hasSchema, noteWritten, type Formats, type Search } from './search';
 import type { Excerpt, Outcome, RecordPreview } from './topic';
 
@@ -19,6 +20,11 @@ type Address = { topic: string; partition: string; offset: string };
 /** A key or a value in one line. */
 export function Brief({ part }: { part: Excerpt | null }): ReactNode {
   return <>{part?.hex && <><span className="tag">hex</span> </>}<Text value={part?.text} />{part?.cut && '…'}</>;
+}
+
+/** Like Brief, in the form that the fields for keys read. */
+export function Key({ part }: { part: Excerpt | null }): ReactNode {
+  return <Brief part={part?.text && !part.hex ? { ...part, text: showKey(part) } : part} />;
 }
 
 const outcomes: Record<Outcome, string> = {
@@ -38,19 +44,22 @@ export function OutcomeTag({ outcome }: { outcome?: Outcome }): ReactNode {
 
 function Part(props: { title: string; part: Excerpt | null; format: string; url: string }): ReactNode {
   const { title, part, url } = props;
+
+  // A key is shown as the fields for keys read it. Indenting or spacing it would make it another key.
+  const key = part && title === 'Key' ? showKey(part) : undefined;
   return (
     <section className="section" aria-label={title}>
       <div className="row">
         <h3>{title}</h3>
         {!part?.text && <Text value={part?.text} />}
         {part?.decoded && <span className="tag">{props.format || 'decoded by schema'}</span>}
-        {part?.hex && <span className="tag">hex</span>}
+        {part?.hex && !key && <span className="tag">hex</span>}
         <span className="grow muted">{part?.text && bytes(part.bytes)}</span>
-        {part?.text && !part.cut && <CopyButton text={part.text} label={`Copy the ${title.toLowerCase()}`} />}
+        {part?.text && !part.cut && <CopyButton text={key ?? part.text} label={`Copy the ${title.toLowerCase()}`} />}
         {part?.text && <a className="download" href={url} download aria-label={`Download the ${title.toLowerCase()}`}
           title="Download the bytes"><Download /></a>}
       </div>
-      {part?.text && <Code text={part.hex ? part.text.replace(/..(?=.)/g, '$& ') : indentJSON(part.text)} />}
+      {part?.text && <Code text={key ?? (part.hex ? part.text.replace(/..(?=.)/g, '$& ') : indentJSON(part.text))} />}
       {part?.cut && <p className="muted">This is only the beginning. The download has all of it.</p>}
     </section>
   );
@@ -60,15 +69,15 @@ function range(offset: string): string {
   return `${offset}:+1`;
 }
 
-function ReplayDialog({ at, onClose }: { at: Address; onClose: () => void }): ReactNode {
+function ReplayDialog({ at, version, onClose }: { at: Address; version?: string; onClose: () => void }): ReactNode {
   const [to, setTo] = useState(at.topic);
-  const run = async (): Promise<string> => {
-    const copy = await post<{ partition: number; offset: Int64 }>(`/record/replay${queryString(at)}`, { to: to.trim() });
+  const run = async (seen: string): Promise<string> => {
+    const copy = await post<{ partition: number; offset: Int64 }>(`/record/replay${queryString(at)}`, { to: to.trim(), seen });
     noteWritten();
     return `Wrote offset ${copy.offset} of partition ${copy.partition} of ${to.trim()}.`;
   };
   return (
-    <ActionDialog title="Replay this record" submit="Replay" run={run} onClose={onClose}
+    <ActionDialog title="Replay this record" submit="Replay" run={run} version={version} onClose={onClose}
       command={klamm('topic replay', [at.topic, to.trim() || 'TO'], { p: at.partition, range: range(at.offset) })}>
       <Field label="To topic" value={to} onChange={setTo} required hint="The copy has the same bytes, headers and timestamp." />
     </ActionDialog>
@@ -124,7 +133,7 @@ export function RecordPanel({ search, id }: { search: Search; id: string }): Rea
         <h2 className="grow">Record</h2>
         {committed && (
           <ActionButton action="/record/replay" label="Replay">
-            {(onClose) => <ReplayDialog at={at} onClose={onClose} />}
+            {(onClose) => <ReplayDialog at={at} version={record.data?.version} onClose={onClose} />}
           </ActionButton>
         )}
         <button type="button" className="icon" aria-label="Close the record" onClick={close}><X /></button>

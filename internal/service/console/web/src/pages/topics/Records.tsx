@@ -6,8 +6,9 @@ import { setParams, useParam } from '../../lib/router';
 import { Empty, Failure, Notes, Skeleton, Unavailable } from '../../ui/States';
 import { Status, Text } from '../../ui/Text';
 import { Export, ExportReport } from './Export';
+import { readKey } from './key';
 import { Produce } from './Produce';
-import { Brief, OutcomeTag, RecordPanel } from './RecordPanel';
+import { Brief, Key, OutcomeTag, RecordPanel } from './RecordPanel';
 import { RecordView } from './RecordView';
 import { SearchForm } from './SearchForm';
 import './records.css';
@@ -36,7 +37,7 @@ const Row = memo(function Row({ record, selected, first }: { record: RecordPrevi
       <td className="muted">{time(Number(record.timestamp))}</td>
       <td className="number">{record.partition}</td>
       <td className="number">{record.offset}</td>
-      <td><Brief part={record.key} /></td>
+      <td><Key part={record.key} /></td>
       {record.fields?.map((field, i) => <td key={i}><FieldCell field={field} /></td>)}
       <td><OutcomeTag outcome={record.outcome} /><Brief part={record.value} /></td>
     </tr>
@@ -115,6 +116,13 @@ function NoRows({ topic, search, result }: { topic: Topic; search: Search; resul
   }
   if (result.phase === 'done' && search.mode === 'key' && search.text !== '') {
     return <Empty title="The key has no record" text="A lookup compares the whole key. Text also finds parts of keys." />;
+  }
+  if (result.phase === 'done' && search.mode === '' && readKey(search.text).hex) {
+    return (
+      <Empty title="No record has that text" text="Bytes that are not text are only found as a whole key.">
+        <button type="button" onClick={() => setParams({ mode: 'key', range: '', uncommitted: '', cursor: '' }, true)}>Look it up</button>
+      </Empty>
+    );
   }
   const nothing = topic.unread_partitions ? 'What could be read is empty.' : 'The range or the partition is empty.';
   const searched = search.text === '' ? nothing : `Searched ${plural(result.progress.searched, 'record')}.`;

@@ -17,18 +17,19 @@ interface DialogProps {
 function PartitionsDialog({ topic, onClose }: DialogProps): ReactNode {
   const now = topic.partitions.length;
   const [to, setTo] = useState(`${2 * now}`);
-  const { impact, pending } = useImpact(topic.name, { grow: Number(to) || 0 });
-  const run = async (): Promise<string> => {
-    await post('/topic/partitions', { name: topic.name, to: Number(to) });
+  const impact = useImpact(topic.name, { grow: Number(to) || 0, version: topic.version });
+  const run = async (seen: string): Promise<string> => {
+    await post('/topic/partitions', { name: topic.name, to: Number(to), seen });
     return `Topic ${topic.name} has ${plural(Number(to), 'partition')}.`;
   };
   return (
     <ActionDialog title={`Add partitions to ${topic.name}`} submit="Add partitions" run={run} onClose={onClose}
       command={klamm('topic add-partitions', [topic.name], { to: to || 'N' })}
-      disabled={pending} confirm={impact?.harms ? topic.name : undefined} loss="Partitions cannot be removed again.">
+      version={topic.version} needs={[impact]} disabled={impact.isPlaceholderData}
+      confirm={impact.data?.harms ? topic.name : undefined} loss="Partitions cannot be removed again.">
       <Field label="Partitions in all" type="number" min={now + 1} max={1_000_000} required value={to} onChange={setTo}
         hint={`It has ${plural(now, 'partition')} now. A multiple of that keeps the order of keys.`} />
-      <Notes notes={impact?.warnings} />
+      <Notes notes={impact.data?.warnings} />
     </ActionDialog>
   );
 }
@@ -45,16 +46,16 @@ export function AddPartitions({ topic }: { topic: Topic }): ReactNode {
 function ReplicasDialog({ topic, onClose }: DialogProps): ReactNode {
   const now = Math.max(...new Set(topic.partitions.map((partition) => partition.replicas.length)));
   const [replicas, setReplicas] = useState(`${now}`);
-  const plan = useGet<Plan>('/topic/replicas', { name: topic.name, replicas: replicas || 0 });
-  const run = async (): Promise<string> => {
-    const { total } = await post<List<never>>('/topic/replicas', { name: topic.name, replicas: Number(replicas) });
+  const plan = useGet<Plan & { version: string }>('/topic/replicas', { name: topic.name, replicas: replicas || 0 });
+  const run = async (seen: string): Promise<string> => {
+    const { total } = await post<List<never>>('/topic/replicas', { name: topic.name, replicas: Number(replicas), seen });
     return `Moving ${plural(total, 'partition')}. The page Nodes shows the progress.`;
   };
 
   const fewer = plan.isSuccess && Number(replicas) < now;
   return (
     <ActionDialog wide title={`Change the replicas of ${topic.name}`} submit="Change replicas" run={run}
-      onClose={onClose} disabled={!plan.isSuccess || plan.data.total === 0}
+      onClose={onClose} version={plan.data?.version} input={replicas} disabled={!plan.isSuccess || plan.data.total === 0}
       command={klamm('partition move', [topic.name], { r: replicas || 'N' })}
       loss={fewer ? 'The other copies are deleted, so the topic survives fewer failures.' : undefined}>
       <Field label="Replicas of each partition" type="number" min={1} max={1000} required value={replicas}

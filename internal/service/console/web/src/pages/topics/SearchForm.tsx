@@ -1,6 +1,7 @@
 import { Radio } from 'lucide-react';
 import { useState, type FormEvent, type ReactNode } from 'react';
 import { setParams } from '../../lib/router';
+import { readRange } from '../../lib/time';
 import { Options } from '../../ui/Field';
 import type { Search } from './search';
 import type { Topic } from './topic';
@@ -24,12 +25,18 @@ export function SearchForm(props: { topic: Topic; search: Search; order: string;
     setText(search.text);
     setRange(search.range);
   }
-  const apply = (params: Record<string, string | boolean>): void => setParams({ text, range, cursor: '', record: '', ...params }, true);
+
+  // The field then shows how a time was understood, and the URL means the same in every zone.
+  const apply = (params: Record<string, string | boolean>): void => {
+    const understood = params.range === '' ? '' : readRange(range).text || range;
+    setRange(understood);
+    setParams({ text, range: understood, cursor: '', record: '', ...params }, true);
+  };
+
   // A key has only its current value, so the choices about history do not apply.
   const byKey = search.mode === 'key';
   const changeMode = (mode: string): void => {
     if (mode !== 'key') return apply({ mode });
-    setRange('');
     apply({ mode, range: '', order: '', uncommitted: '', live: false });
   };
   const submit = (event: FormEvent): void => {
@@ -46,7 +53,7 @@ export function SearchForm(props: { topic: Topic; search: Search; order: string;
         <input type="search" className="text" aria-label="Search records" placeholder={placeholders[search.mode]} spellCheck={false}
           value={text} onChange={(event) => setText(event.target.value)} />
         <input className="range" aria-label="Range" placeholder="Range: -1h, 100:200" list="ranges" spellCheck={false} disabled={byKey}
-          title="FROM or FROM:TO. Each is an offset, or a time such as -1h or 2026-01-31T15:04Z."
+          title="FROM or FROM:TO. Each is an offset, or a time such as -1h or 2026-01-31 15:04, in this browser's zone."
           value={range} onChange={(event) => setRange(event.target.value)} />
         <datalist id="ranges"><Options choices={[['-15m', 'The last 15 minutes'], ['-1h', 'The last hour'], ['-1d', 'The last day']]} /></datalist>
         <select aria-label="Partition" value={search.partition} onChange={(event) => apply({ partition: event.target.value })}>

@@ -28,24 +28,30 @@ const tabs: [string, string][] = [
 const delayTabs: [string, string][] = [...tabs.slice(0, 1), ['pending', 'Pending'], ...tabs.slice(1)];
 
 function DeleteDialog({ topic, onClose }: { topic: Topic; onClose: () => void }): ReactNode {
+  const impact = useImpact(topic.name, { delete: true });
+  const empty = Number(topic.records) === 0 && !topic.unread_partitions;
   const run = async (): Promise<string> => {
-    const { until } = await post<{ until?: number }>('/topic/delete', { name: topic.name });
+    const { until } = await post<{ until?: number }>('/topic/delete', { name: topic.name, seen: topic.version, empty });
     navigate('/topics');
     return `Deleted topic ${topic.name}.${until ? ` You can restore it until ${timeToSecond(until)}.` : ''}`;
   };
-  const { impact, pending } = useImpact(topic.name, { delete: true });
+
   const records = topic.unread_partitions ? 'all their records' : `up to ${plural(topic.records, 'record')}`;
   const contents = `${plural(topic.partitions.length, 'partition')} with ${records}`;
   return (
     <ActionDialog title={`Delete topic ${topic.name}`} submit="Delete topic" run={run} onClose={onClose} confirm={topic.name}
-      command={klamm('topic delete', [topic.name], { confirm: topic.name })} disabled={pending}
+      command={klamm('topic delete', [topic.name], { confirm: topic.name })} version={`${topic.version} ${empty}`} needs={[impact]}
       loss={`This deletes ${contents}, and the offsets of all groups in them.`}>
-      <Notes notes={impact?.warnings} />
+      <p>
+        Klamm keeps a deleted topic for a day, unless it is set up otherwise or runs out of space. Until then, you can restore it
+        from the list of deleted topics. Apache Kafka deletes it for good.
+      </p>
+      <Notes notes={impact.data?.warnings} />
     </ActionDialog>
   );
 }
 
-function facts(topic: Topic): ReactNode {
+function facts(topic: Topic, isCurrent: boolean): ReactNode {
   const records = Number(topic.records) > 0 ? `at most ${plural(topic.records, 'record')}` : 'no records';
   const parts = [
     plural(topic.partitions.length, 'partition'),
@@ -55,7 +61,8 @@ function facts(topic: Topic): ReactNode {
   ];
   const tone = topic.healthy ? 'good' : topic.health.startsWith('degraded') ? 'warning' : 'error';
   const health = topic.healthy ? 'Healthy' : sentence(topic.health.replace(/^\w+: /, '')).slice(0, -1);
-  return <><Status tone={tone}>{health}</Status> · {parts.filter(Boolean).join(' · ')}</>;
+  const status = isCurrent ? <Status tone={tone}>{health}</Status> : <Status tone="muted">Health unknown</Status>;
+  return <>{status} · {parts.filter(Boolean).join(' · ')}</>;
 }
 
 function View({ topic, tab }: { topic: Topic; tab?: string }): ReactNode {
@@ -108,7 +115,7 @@ export default function TopicPage({ name, tab }: { name: string; tab?: string })
     </>
   );
   return (
-    <Page title={name} facts={topic && facts(topic)} actions={actions}>
+    <Page title={name} facts={topic && facts(topic, query.isSuccess)} actions={actions}>
       <Loaded query={query}>{(loaded) => <Views key={name} topic={loaded} tab={tab} />}</Loaded>
     </Page>
   );

@@ -1,6 +1,8 @@
 import { klamm, type Flags } from '../../lib/command';
 import { useParam } from '../../lib/router';
 import type { Session } from '../../lib/session';
+import { readRange } from '../../lib/time';
+import { patternOf, readKey } from './key';
 import type { RecordPreview, Topic } from './topic';
 
 /** What keys and values are decoded as. '' means by their schema id, if they have one. */
@@ -22,17 +24,29 @@ export type Search = Formats & {
 
 /** Returns the search in the URL. */
 export function useSearch(topic: Topic): Search {
+  const range = useParam('range');
   return {
     topic: topic.name,
     text: useParam('text'),
     mode: useParam('mode'),
     partition: useParam('partition'),
-    range: useParam('range'),
+    range: readRange(range).text || range, // useRecords refuses what cannot be read
     uncommitted: useParam('uncommitted'),
     columns: useParam('columns'),
     key_format: useParam('key_format') || topic.format,
     value_format: useParam('value_format') || topic.format,
   };
+}
+
+/** Returns a search as the server takes it, without the forms in which the list shows keys and invisible characters. */
+export function resolved(search: Search): Search & { key_as?: string } {
+  if (search.mode === 'key') {
+    const { text, hex } = readKey(search.text);
+    return { ...search, text, key_as: hex ? 'hex' : undefined };
+  }
+
+  const pattern = search.mode === '' ? patternOf(search.text) : undefined;
+  return pattern === undefined ? search : { ...search, mode: 'regex', text: `(?i)${pattern}` };
 }
 
 /** Returns the fields that a search shows as columns. */
@@ -58,11 +72,12 @@ export function decodingFlags({ key_format: key, value_format: value }: Formats,
 }
 
 /** Returns the command that prints the committed records of a search. flags say in which form. */
-export function searchCommand({ topic, text, mode, partition, range }: Search, flags: Flags): string {
+export function searchCommand(search: Search, flags: Flags): string {
+  const { topic, text, mode, partition, range, key_as: keyAs } = resolved(search);
   const where: Flags = { p: partition, isolation: 'read_committed', ...flags };
   const span = range.trim();
   if (text === '') return klamm('consume', [topic], { o: span === '' ? 'start:end' : hasEnd(span) ? span : `${span}:end`, ...where });
-  if (mode === 'key') return klamm('topic get', [topic, text], { p: partition, ...flags });
+  if (mode === 'key') return klamm('topic get', [topic, text], { p: partition, ...flags, key: keyAs ?? flags.key });
   if (mode === 'cel') return klamm('topic grep', [topic], { cel: text, o: span, ...where });
   return klamm('topic grep', [topic, text], { e: mode === 'regex', i: mode === '', o: span, ...where });
 }

@@ -1,4 +1,5 @@
-import type { Int64 } from '../../lib/api';
+import { useGet, type Int64, type Query } from '../../lib/api';
+import { useSession } from '../../lib/session';
 
 /** A partition of a topic. */
 export interface Partition {
@@ -15,6 +16,8 @@ export interface Partition {
 /** A topic in detail. */
 export interface Topic {
   name: string;
+  /** Differs for a new topic with the same name, and after partitions were added. */
+  version: string;
   healthy: boolean;
   health: string;
   records: Int64;
@@ -60,7 +63,7 @@ export interface Excerpt {
 /** What has become of a record's transaction. */
 export type Outcome = 'committed' | 'aborted' | 'open' | 'unknown';
 
-/** A record. Only the side panel gets its headers. */
+/** A record. Only the side panel gets its headers and its version. */
 export interface RecordPreview {
   partition: number;
   offset: Int64;
@@ -68,6 +71,7 @@ export interface RecordPreview {
   key: Excerpt | null;
   value: Excerpt | null;
   headers?: { key: Excerpt; value: Excerpt | null }[];
+  version?: string;
   header_count: number;
   problem?: string;
   outcome?: Outcome;
@@ -78,4 +82,9 @@ export interface RecordPreview {
 /** Returns how the URL names a record. */
 export function recordID(record: Pick<RecordPreview, 'partition' | 'offset'>): string {
   return `${record.partition}:${record.offset}`;
+}
+
+/** Asks whether a topic's keys and its values have a schema. Without a registry, it asks nothing. */
+export function useSchemas(topic: string): Query<{ key: boolean; value: boolean }> {
+  return useGet('/topic/schemas', { name: topic }, { enabled: useSession().registry !== '' });
 }

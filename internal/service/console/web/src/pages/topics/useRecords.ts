@@ -1,7 +1,8 @@
 import { useEffect, useReducer, useState } from 'react';
 import { ApiError, apiURL, type Int64, type List } from '../../lib/api';
 import { readEvents } from '../../lib/events';
-import { written, type Search } from './search';
+import { readRange } from '../../lib/time';
+import { resolved, written, type Search } from './search';
 import { recordID, type RecordPreview } from './topic';
 
 interface Progress {
@@ -109,8 +110,13 @@ interface Options {
 export function useRecords(search: Search, { order, cursor, live, unread }: Options): Records {
   const [found, dispatch] = useReducer(reduce, initial);
   const [run, setRun] = useState({ stopped: '' });
-  const url = apiURL('/records', live ? { ...search, live } : { ...search, order, cursor });
+  const url = apiURL('/records', { ...resolved(search), ...(live ? { live } : { order, cursor }) });
+  const { problem } = readRange(search.range);
   useEffect(() => {
+    if (problem !== undefined) {
+      dispatch({ event: 'begin' });
+      return dispatch({ event: 'failed', error: new Error(problem) });
+    }
     if (run.stopped === url) return dispatch({ event: 'stop' });
     const abort = new AbortController();
     let retry: ReturnType<typeof setTimeout> | undefined;
@@ -129,7 +135,7 @@ export function useRecords(search: Search, { order, cursor, live, unread }: Opti
       abort.abort();
       clearTimeout(retry);
     };
-  }, [url, live, run, unread]);
+  }, [url, live, run, unread, problem]);
   useEffect(() => {
     if (live) return;
     const again = (): void => setRun({ stopped: '' });
