@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
@@ -38,6 +39,8 @@ type Summary struct {
 	Retrying int `json:"retrying"`
 	// Warnings counts the warnings of the connector and its tasks.
 	Warnings int `json:"warnings"`
+	// Waiting is the progress of the first task that has nothing to read, such as "waiting for the file a.log, which does not exist".
+	Waiting string `json:"waiting,omitempty"`
 	// Error is the first error of the connector or a task.
 	Error string `json:"error"`
 	// Overall is State, except for a running connector with failed tasks: FAILED if all have failed, and otherwise DEGRADED.
@@ -55,6 +58,10 @@ func (c Connector) Summary() Summary {
 	for _, task := range s.Tasks {
 		row.Error = cmp.Or(row.Error, task.Trace)
 		row.Warnings += len(task.Warnings)
+		if strings.HasPrefix(task.Progress.Step, "waiting for ") {
+			row.Waiting = cmp.Or(row.Waiting, task.Progress.Step)
+		}
+
 		switch task.State {
 		case store.StateFailed:
 			row.Failed++

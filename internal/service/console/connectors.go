@@ -53,7 +53,8 @@ func listConnectors(q *request) (any, error) {
 	}
 	rows, masks := make([]connectclient.Summary, len(page)), map[string]spec.Mask{}
 	for i, c := range page {
-		if rows[i] = c.Summary(); rows[i].Error == "" {
+		rows[i] = c.Summary()
+		if rows[i].Error == "" {
 			continue
 		}
 		mask, ok := masks[rows[i].Class]

@@ -379,11 +379,11 @@ for (const [title, { connectors, start, feed, remove, needsStop }] of Object.ent
       for (const name of needsStop ? names : []) await api.control(name, 'resume');
       produce(klamm);
 
-      const trouble = /^(Retrying|Failed|Task failed|Running with warnings)$/;
+      const trouble = /^(Retrying|Failed|Task failed|Running with warnings|Waiting for input)$/;
       for (const name of names) await expect.soft(stateOf(name), name).toHaveText(trouble);
       for (const name of names) {
         await page.goto(`${klamm.url}/connectors/${name}`);
-        await expect(page.getByRole('heading', { name: /^(Error|Warnings) of/ }).first(), name).toBeVisible();
+        await expect(page.getByText(/^(Error of|Warnings of|waiting for)/).first(), name).toBeVisible();
         await expect(page.locator('.page-head .status')).toHaveText(trouble);
       }
 

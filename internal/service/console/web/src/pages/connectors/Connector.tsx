@@ -23,12 +23,19 @@ function progressOf({ progress }: Job): string {
   return `${done} of ${progress.done === progress.total ? '' : 'about '}${count(progress.total)}`;
 }
 
+function isWaiting({ progress }: Job): boolean {
+  return progress?.step.startsWith('waiting for ') ?? false;
+}
+
 function Tasks({ name, details }: { name: string; details: Details }): ReactNode {
   const command = useConnectCommand();
   const tasks = details.tasks ?? [];
   const columns: Column<Task>[] = [
     { title: 'Task', cell: (task) => task.id },
-    { title: 'State', cell: (task) => <State state={task.state} retrying={Boolean(task.trace)} warned={Boolean(task.warnings)} /> },
+    {
+      title: 'State',
+      cell: (task) => <State state={task.state} retrying={Boolean(task.trace)} warned={Boolean(task.warnings)} waiting={isWaiting(task)} />,
+    },
     { title: 'Worker', cell: (task) => oneLine(task.worker_id) },
     { title: 'Progress', cell: progressOf },
     { title: 'Actions', kind: 'actions', cell: (task) => <Control name={name} details={details} verb="restart" task={task.id} /> },
@@ -72,6 +79,7 @@ function Summary({ details: { connector, type, config, ...details } }: { details
         failed={tasks.some((task) => task.state === 'FAILED')}
         retrying={jobs.some((job) => job.trace)}
         warned={jobs.some((job) => job.warnings)}
+        waiting={tasks.some(isWaiting)}
         tasks={{ all: tasks.length, running: tasks.filter((task) => task.state === 'RUNNING').length }}
       />
       {` · ${type} · ${oneLine(shortClass(config[classKey] ?? ''))} · ${plural(tasks.length, 'task')}`}

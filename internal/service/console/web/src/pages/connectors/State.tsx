@@ -14,12 +14,14 @@ interface StateProps {
   failed?: boolean;
   retrying?: boolean;
   warned?: boolean;
+  /** A task has nothing to read, for example because its file is missing. */
+  waiting?: boolean;
   /** How many tasks a connector has, and how many of them run. */
   tasks?: { all: number; running: number };
 }
 
 /** The state of a connector or a task. It is green only while everything runs, without an error or a warning. */
-export function State({ state, failed, retrying, warned, tasks }: StateProps): ReactNode {
+export function State({ state, failed, retrying, warned, waiting, tasks }: StateProps): ReactNode {
   if (state !== 'RUNNING') {
     const [tone, word] = states[state] ?? ['muted', state || 'Starting'];
     return <Status tone={tone}>{word}</Status>;
@@ -29,5 +31,6 @@ export function State({ state, failed, retrying, warned, tasks }: StateProps): R
   if (retrying) return <Status tone="warning">Retrying</Status>;
   if (tasks && tasks.running < tasks.all) return <Status tone="warning">Waiting for tasks</Status>;
   if (warned) return <Status tone="warning">Running with warnings</Status>;
+  if (waiting) return <Status tone="muted">Waiting for input</Status>;
   return tasks?.all === 0 ? <Status tone="muted">Idle</Status> : <Status tone="good">Running</Status>;
 }

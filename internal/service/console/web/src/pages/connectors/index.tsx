@@ -24,6 +24,7 @@ interface Row {
   failed: number;
   retrying: number;
   warnings: number;
+  waiting?: string;
   error: string;
   runtime?: string;
 }
@@ -34,7 +35,7 @@ const columns: Column<Row>[] = [
     title: 'State',
     cell: (row) => (
       <State state={row.state} failed={row.failed > 0} retrying={row.retrying > 0 || row.error !== ''}
-        warned={row.warnings > 0} tasks={{ all: row.tasks, running: row.running }} />
+        warned={row.warnings > 0} waiting={row.waiting !== undefined} tasks={{ all: row.tasks, running: row.running }} />
     ),
   },
   { title: 'Type', cell: (row) => (row.runtime === 'java' ? `${row.type}, in Java` : row.type) },
@@ -43,7 +44,7 @@ const columns: Column<Row>[] = [
     title: 'Running tasks', kind: 'number',
     cell: (row) => <>{row.running} <span className="muted">of {row.tasks}</span></>,
   },
-  { title: 'Error', cell: (row) => (row.error === '' ? unknown : <Text value={row.error} />) },
+  { title: 'Error', cell: (row) => (row.error || row.waiting ? <Text value={row.error || row.waiting} /> : unknown) },
 ];
 
 function Connectors(): ReactNode {
