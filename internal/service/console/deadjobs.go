@@ -17,8 +17,8 @@ import (
 // What the list shows: how many dead jobs, and how much of the beginning and the end of a value.
 const (
 	deadJobsShown = 1000
-	jobHeadBytes  = 120
-	jobTailBytes  = 60
+	jobHeadBytes  = 64
+	jobTailBytes  = 32
 )
 
 type deadJobRow struct {
@@ -40,12 +40,13 @@ func newDeadJobRow(job queues.DeadJob, key, value []byte) deadJobRow {
 		DiedAt:   job.DiedAt,
 		Attempts: job.Attempts,
 		Reason:   job.Reason,
-		Key:      excerptOf(key, jobHeadBytes),
-		Value:    excerptOf(value, jobHeadBytes),
+		Key:      excerptOf(key, jobHeadBytes+jobTailBytes),
+		Value:    excerptOf(value, jobHeadBytes+jobTailBytes),
 	}
 
 	if row.Value != nil && row.Value.Cut && !row.Value.Hex {
-		row.Tail = strings.ToValidUTF8(string(value[max(len(value)-jobTailBytes, len(row.Value.Text)):]), "")
+		row.Value = excerptOf(value, jobHeadBytes)
+		row.Tail = strings.ToValidUTF8(string(value[len(value)-jobTailBytes:]), "")
 	}
 	return row
 }
@@ -72,7 +73,11 @@ func listDeadJobs(q *request) (any, error) {
 	if q.query.Get("filter") != "" {
 		o.Filter = func(job queues.DeadJob, letter *kgo.Record) bool {
 			decoded, _ := decoder.decode(letter) // it then has the original bytes, as in the list
-			return q.matches(spellings(job.Place, job.ID, job.Reason, wholeText(decoded.Key), wholeText(decoded.Value))...)
+			texts := []string{job.Place, job.ID, job.Reason, wholeText(decoded.Key), wholeText(decoded.Value)}
+			if row := newDeadJobRow(job, decoded.Key, decoded.Value); row.Tail != "" {
+				texts = append(texts, row.Value.Text+" … "+row.Tail) // as the page shows it
+			}
+			return q.matches(spellings(texts...)...)
 		}
 	}
 

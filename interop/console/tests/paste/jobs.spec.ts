@@ -5,7 +5,7 @@ test.use({ timezoneId: 'Europe/Berlin' });
 
 test('what the pages of queues and SQL show finds the same thing again', { tag: '@long' }, async ({ page, klamm }) => {
   klamm.run(['queue', 'create', 'bills', '--ttl', '15m']);
-  await killJobs(klamm, 'bills', ['first\tcolumn', 'second\tcolumn']);
+  await killJobs(klamm, 'bills', ['first\tcolumn', `second\t${'long '.repeat(40)}column`]);
   await page.goto(`${klamm.url}/queues/bills`);
 
   const rows = page.locator('tbody tr');
