@@ -246,7 +246,7 @@ const cases: Record<string, Case> = {
   // It has no system but the cluster, which then refuses its records.
   datagen: {
     start: () => undefined,
-    remove: ({ klamm }) => void klamm.run(['topic', 'config', 'confluent-Datagen', 'max.message.bytes=1']),
+    remove: ({ klamm }) => void klamm.run(['topic', 'alter', 'confluent-Datagen', '--set', 'max.message.bytes=1']),
     connectors: () => ({
       'io.confluent.kafka.connect.datagen.DatagenConnector': { 'kafka.topic': 'confluent-Datagen', quickstart: 'pageviews' },
     }),
@@ -326,14 +326,14 @@ async function expectNoSecret(api: Console, klamm: Klamm, names: string[]): Prom
   for (const sql of ['SELECT * FROM `connect-configs`', 'PRINT `connect-configs` FROM BEGINNING LIMIT 100']) {
     expect((await api.send('/sql/run', { sql })).text).toContain(refusal);
   }
-  for (const path of ['/records', '/records/export']) {
-    await api.send(`${path}?topic=connect-configs&range=start:end`).catch((error: Error) => {
-      expect(error.message).toContain('aborted'); // a download can only fail by breaking off
-    });
-  }
+  expect((await api.send('/records?topic=connect-configs&range=start:end')).text).toContain(refusal);
+  await api.send('/records/export?topic=connect-configs&range=start:end').catch((error: Error) => {
+    expect(error.message).toMatch(/aborted|socket hang up/); // a download can only fail by breaking off
+  });
   for (let offset = 0; offset < 2 * stored.length; offset++) { // markers of transactions are in between
     await api.send(`/record?topic=connect-configs&partition=0&offset=${offset}`);
   }
+  expect(api.answers.filter((answer) => answer.startsWith('/record?')).join()).toContain(refusal);
 
   expect(api.answers.filter((answer) => answer.includes(password))).toEqual([]);
 }

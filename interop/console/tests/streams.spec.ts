@@ -100,4 +100,18 @@ test('a pool shows its views and their topics, and only a query that would start
     await expect(page.getByRole('dialog')).toContainText(text);
   }
   await expect.poll(() => klamm.run(['sql', 'SELECT n FROM whole', '-o', 'jsonl'])).toMatch(/:2\}/);
+
+  const query = /CTAS_WHOLE_\d+/.exec(klamm.run(['sql', 'SHOW QUERIES']))?.[0] ?? '';
+  klamm.run(['sql', `PAUSE ${query}`]);
+  await expect(page.getByText('0 members')).toBeVisible();
+  await page.reload();
+  await page.getByRole('button', { name: 'Reset' }).click();
+  const dialog = page.getByRole('dialog');
+  await dialog.getByLabel('to confirm').fill((await dialog.getByRole('heading').innerText()).replace('Reset ', ''));
+  await dialog.getByRole('button', { name: 'Reset' }).click();
+  await expect(dialog).toHaveCount(0);
+
+  klamm.run(['sql', `RESUME ${query}`]);
+  klamm.run(['produce', 'orders'], '{"region":"eu"}');
+  await expect.poll(() => klamm.run(['sql', 'SELECT n FROM whole', '-o', 'jsonl'])).toMatch(/:3\}/);
 });
