@@ -117,8 +117,8 @@ func wholeText(data []byte) string {
 // spellings adds to some texts the form that they have in a cell of a table, so that a filter finds what was copied there.
 func spellings(texts ...string) []string {
 	for _, text := range texts {
-		if strings.ContainsAny(text, "\n\t") {
-			texts = append(texts, strings.NewReplacer("\n", `\n`, "\t", `\t`).Replace(text))
+		if strings.ContainsAny(text, "\n\t") || strings.Contains(text, "  ") {
+			texts = append(texts, inOneLine(strings.NewReplacer("\n", `\n`, "\t", `\t`).Replace(text)))
 		}
 	}
 	return texts
