@@ -220,7 +220,7 @@ func (k Key) parse(value string) (string, error) {
 	switch {
 	case err == nil:
 		return value, nil
-	case k.Type == KeyPassword:
+	case k.Type == KeyPassword, strings.HasPrefix(value, "jdbc:"): // each driver has its own places for a password
 		return value, fmt.Errorf("invalid value: %w", err)
 	}
 	return value, fmt.Errorf("invalid value %q: %w", value, err)
