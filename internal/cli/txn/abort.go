@@ -2,13 +2,11 @@ package txn
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
@@ -68,12 +66,13 @@ func abortByID(ctx context.Context, a *app.App, cl *client.Client, harm *app.Har
 	pages, fails := txns.Inspect(ctx, cl, ids)
 	done := 0
 	var names []string
-	timeouts := map[string]int32{}
+	var open []txns.Description
 	for _, p := range pages {
 		switch p.State {
 		case txns.Ongoing:
 			a.Say("%s abort transaction %s: open for %s, with %s", harm.Will(), p.TransactionalID, humanize.Age(p.OpenSeconds), humanize.Count(len(p.Partitions), "partition"))
-			names, timeouts[p.TransactionalID] = append(names, p.TransactionalID), p.Timeout
+			names = append(names, p.TransactionalID)
+			open = append(open, p)
 		case txns.PrepareCommit:
 			fails = append(fails, &failure.Error{
 				Code: failure.CodeRefused, What: fmt.Sprintf("transaction %s was not aborted", p.TransactionalID), Why: "its producer has committed it already", Try: "klamm explain txn " + humanize.Quote(p.TransactionalID),
@@ -89,26 +88,15 @@ func abortByID(ctx context.Context, a *app.App, cl *client.Client, harm *app.Har
 	if err := ask(a, harm, names, "abort", "aborted"); err != nil {
 		return err
 	}
-	for _, id := range names {
-		if err := fence(ctx, a, cl, id, timeouts[id]); err != nil {
-			fails = append(fails, failure.Wrap(err, "could not abort transaction %s", id))
+	for _, p := range open {
+		if err := txns.Abort(ctx, cl, p); err != nil {
+			fails = append(fails, failure.From(err))
 			continue
 		}
 		done++
-		a.Say("aborted transaction %s", id)
+		a.Say("aborted transaction %s", p.TransactionalID)
 	}
 	return app.Partly(a, done, fails)
-}
-
-// fence takes a transactional id away from its producer, as a new producer does when it starts. This aborts the transaction.
-func fence(ctx context.Context, a *app.App, cl *client.Client, id string, timeout int32) error {
-	return a.Wait(ctx, "the transaction has not ended", func(ctx context.Context) (bool, error) {
-		err := txns.Fence(ctx, cl, id, timeout)
-		if errors.Is(err, kerr.ConcurrentTransactions) { // markers are being written
-			return false, nil
-		}
-		return err == nil, err
-	})
 }
 
 // ending is how hanging transactions are to end.

@@ -18,7 +18,6 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
 )
 
@@ -28,6 +27,8 @@ const (
 	PrepareCommit  = "PrepareCommit"
 	PrepareAbort   = "PrepareAbort"
 	CompleteCommit = "CompleteCommit"
+	CompleteAbort  = "CompleteAbort"
+	Empty          = "Empty"
 )
 
 // IsOpen reports whether a transactional id in a state has a transaction that has not ended everywhere.
@@ -262,29 +263,6 @@ func (o Open) Why() string {
 		return fmt.Sprintf("%s has had an open transaction of producer %d since offset %d, which no coordinator knows", o.Name(), o.ProducerID, o.Start)
 	}
 	return fmt.Sprintf("transaction %s has been open for %s, and its timeout is %s", o.TransactionalID, humanize.Age(o.OpenSeconds), humanize.Duration(o.Timeout))
-}
-
-// Fence takes a transactional id away from its producer once. It returns CONCURRENT_TRANSACTIONS while the last transaction ends.
-// timeout is that of later transactions, in milliseconds.
-func Fence(ctx context.Context, cl *client.Client, id string, timeout int32) error {
-	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = &id, timeout
-	_, err := client.Checked(req.RequestWith(ctx, cl))
-	return err
-}
-
-// Abort repeats Fence until the open transaction of an id has ended.
-func Abort(ctx context.Context, cl *client.Client, id string, timeout int32) error {
-	delays := backoff.New(20*time.Millisecond, 500*time.Millisecond)
-	for {
-		err := Fence(ctx, cl, id, timeout)
-		if err == nil {
-			return nil
-		}
-		if !errors.Is(err, kerr.ConcurrentTransactions) || !delays.Wait(ctx) {
-			return failure.Wrap(err, "could not abort transaction %s", id)
-		}
-	}
 }
 
 // Mark commits or aborts a producer's open transaction in one partition, without its coordinator: it has the leader write a marker (KIP-664).

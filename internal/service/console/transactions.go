@@ -81,14 +81,26 @@ func findTransaction(q *request, id string) (txns.Description, error) {
 	return found[0], nil
 }
 
-func describeTransaction(q *request) (any, error) { return findTransaction(q, q.query.Get("name")) }
+// transactionVersion tells the transactions of an id apart. It stays the same while one of them writes more.
+func transactionVersion(d txns.Description) string {
+	return versionOf(d.ProducerID, d.ProducerEpoch, d.Started, d.State)
+}
+
+func describeTransaction(q *request) (any, error) {
+	found, err := findTransaction(q, q.query.Get("name"))
+
+	return struct {
+		txns.Description
+		Version string `json:"version"`
+	}{found, transactionVersion(found)}, err
+}
 
 func explainTransaction(q *request) (any, error) {
 	return explain.Name(q.ctx, q.client, "txn", q.query.Get("name"))
 }
 
 func abortTransaction(q *request) (any, error) {
-	var body struct{ Name string }
+	var body struct{ Name, Seen string }
 	if err := q.decode(&body); err != nil {
 		return nil, err
 	}
@@ -97,13 +109,14 @@ func abortTransaction(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if found.State != txns.Ongoing {
-		return nil, &failure.Error{
-			Code: failure.CodeRefused,
-			What: "transaction " + body.Name + " was not aborted",
-			Why:  "it has ended in the meantime, and its state is " + found.State,
-		}
+	if err := checkSeen("transaction "+body.Name, body.Seen, transactionVersion(found)); err != nil {
+		return nil, err
+	}
+	if err := txns.Abort(q.ctx, q.client, found); err != nil {
+		return nil, err
 	}
 
-	return nil, txns.Abort(q.ctx, q.client, found.TransactionalID, found.Timeout)
+	// Shutting the producer out makes the coordinator forget the outcome. The page shows it for as long as this version lasts.
+	after, _ := findTransaction(q, body.Name)
+	return map[string]string{"version": transactionVersion(after)}, nil
 }

@@ -1,4 +1,4 @@
-import type { ReactNode } from 'react';
+import { useState, type ReactNode } from 'react';
 import { post, useGet, type Int64 } from '../../lib/api';
 import { klamm } from '../../lib/command';
 import { duration, offset, plural, time } from '../../lib/format';
@@ -19,11 +19,13 @@ interface Partition {
 }
 
 interface Details {
+  version: string;
   state: string;
   producer_id: Int64;
   producer_epoch: number;
   coordinator: number;
   timeout_ms: number;
+  started: string | null;
   open_seconds: number | null;
   partitions: Partition[];
 }
@@ -34,7 +36,7 @@ const states: Record<string, [Tone, string]> = {
   PrepareAbort: ['warning', 'Aborting'],
   CompleteCommit: ['good', 'Committed'],
   CompleteAbort: ['muted', 'Aborted'],
-  Empty: ['muted', 'None yet'],
+  Empty: ['muted', 'None open'],
 };
 
 /** The state of the latest transaction of an id. */
@@ -57,18 +59,20 @@ const columns: Column<Partition>[] = [
   { title: 'Last record', kind: 'code', cell: (p) => time(p.last_time) },
 ];
 
-function Abort({ name, details }: { name: string; details: Details }): ReactNode {
-  const run = async (): Promise<string> => {
-    await post('/transaction/abort', { name });
+/** onDone gets the version that the id has after the abort. */
+function Abort({ name, details, onDone }: { name: string; details: Details; onDone: (version: string) => void }): ReactNode {
+  const run = async (seen: string): Promise<string> => {
+    const after = await post<{ version: string }>('/transaction/abort', { name, seen });
+    onDone(after.version);
     return `Aborted transaction ${name}.`;
   };
 
-  const written = `What it has written to ${plural(details.partitions.length, 'partition')} is discarded.`;
+  const written = `It began at ${time(details.started)}. What it has written to ${plural(details.partitions.length, 'partition')} is discarded.`;
   return (
     <ActionButton action="/transaction/abort" on={name} label="Abort" kind="danger">
       {(close) => (
         <ActionDialog title={`Abort transaction ${name}`} submit="Abort transaction" run={run} onClose={close}
-          command={klamm('txn abort', [name], { confirm: name })}
+          version={details.version} command={klamm('txn abort', [name], { confirm: name })}
           loss={`${written} Its producer fails, and has to start again.`} />
       )}
     </ActionButton>
@@ -78,10 +82,13 @@ function Abort({ name, details }: { name: string; details: Details }): ReactNode
 /** A transactional id: what its transaction waits for, and the partitions that it holds up. */
 export function Transaction({ name }: { name: string }): ReactNode {
   const query = useGet<Details>('/transaction', { name }, { every: 3000 });
+  const [afterAbort, setAfterAbort] = useState<string>();
   const { data } = query;
+  const wasAborted = data?.state === 'Empty' && data.version === afterAbort;
+
   return (
-    <Page title={name} facts={data && <State state={data.state} />}
-      actions={data?.state === 'Ongoing' && <Abort name={name} details={data} />}>
+    <Page title={name} facts={data && <State state={wasAborted ? 'CompleteAbort' : data.state} />}
+      actions={data?.state === 'Ongoing' && <Abort name={name} details={data} onDone={setAfterAbort} />}>
       <Loaded query={query}>
         {(details) => (
           <>
