@@ -85,6 +85,12 @@ export async function exported(page: Page, format: string): Promise<{ name: stri
   return { name: file.suggestedFilename(), text: readFileSync(await file.path(), 'utf8'), command };
 }
 
+/** Returns the committed offsets of a group, in the order of its partitions. */
+export function offsetsOf(klamm: Klamm, group: string): number[] {
+  const described = [klamm.json(['group', 'describe', group]) as { offsets: { committed_offset: number }[] }].flat();
+  return described.flatMap(({ offsets }) => offsets.map((at) => at.committed_offset));
+}
+
 function transactionalProducer(klamm: Klamm, topic: string, id: string, value: string): string[] {
   writeFileSync(join(klamm.dir, id), value);
   return [

@@ -30,7 +30,6 @@ var parameters = map[string]string{
 	"/group/explain":       "name=reports name=emails",
 	"/group/history":       "name=$/groups:group",
 	"/group/redrive":       "name=shipping name=emails",
-	"/group/seek":          "name=reports&to=start",
 	"/mirror":              "name=$/mirrors:name",
 	"/node":                "id=1",
 	"/node/config":         "id=1",

@@ -24,7 +24,7 @@ const slow = stuck.OldRecord
 func groupCauses(g groups.Description, all []*facts, advancing advancing) (list []Cause, held []*facts) {
 	held = leaderless(all)
 	if g.State == "Empty" {
-		return slices.Concat(withoutMembers(g, advancing), afterTheEnd(g)), held
+		return slices.Concat(withoutMembers(g, advancing), afterTheEnd(g), beforeTheStart(g)), held
 	}
 	if k, ok := rebalanceCause(g); ok {
 		return []Cause{k}, held
@@ -74,6 +74,29 @@ func withoutMembers(g groups.Description, advancing advancing) []Cause {
 
 func watchCommand(g groups.Description) string {
 	return "klamm group watch " + humanize.Quote(g.Group) + "   # shows whether it catches up"
+}
+
+// beforeTheStart says where records were deleted that a group without members had not read. A member would have moved on.
+func beforeTheStart(g groups.Description) []Cause {
+	var places []string
+	var lost int64
+	for _, o := range g.Offsets {
+		if o.Committed >= 0 && o.Committed < o.Start {
+			places = append(places, fmt.Sprintf("%s/%d (offset %d, start %d)", o.Topic, o.Partition, o.Committed, o.Start))
+			lost += o.Start - o.Committed
+		}
+	}
+	if len(places) == 0 {
+		return nil
+	}
+
+	return []Cause{{
+		State: Waiting,
+		Why: fmt.Sprintf("It has lost up to %s, deleted unread from %s. A consumer that starts now follows its "+
+			"auto.offset.reset, and may skip the remaining ones too.",
+			humanize.Count(lost, "record"), humanize.Some(places, 3, "and others")),
+		Try: "klamm group seek " + humanize.Quote(g.Group) + " --by 0   # moves only these partitions to their start",
+	}}
 }
 
 // afterTheEnd says where the committed offset is higher than the log's end.

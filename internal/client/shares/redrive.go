@@ -40,9 +40,14 @@ type RedriveOptions struct {
 	Before map[int32]int64
 	// DryRun only counts the dead letters.
 	DryRun bool
+	// Ends is filled by a dry run. With the same one, the real call spares the letters that have arrived since. It may be nil.
+	Ends Ends
 	// Note receives messages. It may be nil.
 	Note func(format string, args ...any)
 }
+
+// Ends is where each partition of the dead letter topics ended.
+type Ends map[string]map[int32]int64
 
 // Redriven is the result of Redrive.
 type Redriven struct {
@@ -169,6 +174,8 @@ func (d *redrive) runFrom(ctx context.Context) error {
 			}
 		}
 	}
+	d.applyEnds(spans)
+
 	d.next, d.sizes = kadm.Offsets{}, map[string]int32{}
 	if d.o.Remove && !d.o.DryRun { // this deletes nothing, but shows a missing right before any record is written twice
 		for _, s := range spans {
@@ -213,6 +220,25 @@ func (d *redrive) runFrom(ctx context.Context) error {
 		return f
 	}
 	return d.keptFailure()
+}
+
+// applyEnds notes where the spans end in a dry run, and otherwise ends them there. A span never ends before its start, or the
+// position would go back behind letters that another run has taken in between.
+func (d *redrive) applyEnds(spans []records.Span) {
+	if d.o.Ends == nil {
+		return
+	}
+	if d.o.DryRun {
+		d.o.Ends[d.From] = map[int32]int64{}
+	}
+
+	for i, s := range spans {
+		if d.o.DryRun {
+			d.o.Ends[d.From][s.Partition] = s.End
+		} else {
+			spans[i].End = max(min(s.End, d.o.Ends[d.From][s.Partition]), s.Start)
+		}
+	}
 }
 
 func parseLetter(r *kgo.Record) (l letter, err error) {

@@ -20,7 +20,7 @@ func groupRoutes() []route {
 		{"GET /group", reads, describeGroup},
 		{"GET /group/explain", reads, explainGroup},
 		{"GET /group/history", reads, listRebalances},
-		{"GET /group/seek", reads, previewSeek},
+		{"POST /group/seek/preview", reads, previewSeek}, // a POST, because a URL cannot hold thousands of offsets
 		{"GET /group/redrive", reads, previewRedrive},
 		{"POST /group/seek", changes, applySeek},
 		{"POST /group/redrive", changes, applyRedrive},
@@ -84,16 +84,37 @@ func findShareGroup(q *request, name string) *shares.Description {
 	return nil
 }
 
-func describeGroup(q *request) (any, error) {
-	name := q.query.Get("name")
-	found, fails := groups.Describe(q.ctx, q.client, []string{name}, groups.WithTimes)
+// findGroup describes a group of any type.
+func findGroup(q *request, name string, depth groups.Depth) (groups.Description, error) {
+	found, fails := groups.Describe(q.ctx, q.client, []string{name}, depth)
 	if len(found) > 0 {
 		return found[0], nil
 	}
 	if shared := findShareGroup(q, name); shared != nil {
-		return shares.AsGroups(q.ctx, q.client, []shares.Description{*shared}, groups.WithTimes)[0], nil
+		return shares.AsGroups(q.ctx, q.client, []shares.Description{*shared}, depth)[0], nil
 	}
-	return nil, firstFailure(fails)
+	return groups.Description{}, firstFailure(fails)
+}
+
+// groupVersion stands for a group's position, which is what a seek or a deletion destroys.
+func groupVersion(g groups.Description) string {
+	committed := map[string]int64{}
+	for _, o := range g.Offsets {
+		if o.Committed >= 0 {
+			committed[o.Key().String()] = o.Committed
+		}
+	}
+
+	return versionOf(committed)
+}
+
+func describeGroup(q *request) (any, error) {
+	found, err := findGroup(q, q.query.Get("name"), groups.WithTimes)
+
+	return struct {
+		groups.Description
+		Version string `json:"version"`
+	}{found, groupVersion(found)}, err
 }
 
 func explainGroup(q *request) (any, error) {
@@ -105,40 +126,53 @@ func listRebalances(q *request) (any, error) {
 }
 
 func deleteGroup(q *request) (any, error) {
-	var body struct{ Name string }
+	var body struct{ Name, Seen string }
 	if err := q.decode(&body); err != nil {
 		return nil, err
 	}
-	if found, _ := groups.Describe(q.ctx, q.client, []string{body.Name}, groups.WithMembers); len(found) > 0 && len(found[0].Members) > 0 {
-		return nil, found[0].Busy("deleted")
+
+	found, err := findGroup(q, body.Name, groups.WithOffsets)
+	if err != nil {
+		return nil, err
+	}
+	if len(found.Members) > 0 {
+		return nil, found.Busy("deleted")
+	}
+	if err := checkSeen("group "+body.Name, body.Seen, groupVersion(found)); err != nil {
+		return nil, err
 	}
 
-	doomed := groups.Summary{Group: body.Name}
-	if shared := findShareGroup(q, body.Name); shared != nil {
-		if len(shared.Members) > 0 {
-			return nil, shared.Busy("deleted")
-		}
-		doomed.Type = shares.Type
-	}
-	if f := groups.Delete(q.ctx, q.client, []groups.Summary{doomed})[0]; f != nil {
+	if f := groups.Delete(q.ctx, q.client, []groups.Summary{{Group: body.Name, Type: found.Type}})[0]; f != nil {
 		return nil, f
 	}
 	return nil, nil
 }
 
 func previewRedrive(q *request) (any, error) {
-	return shares.Redrive(q.ctx, q.client, q.query.Get("name"), shares.RedriveOptions{All: q.query.Has("all"), DryRun: true})
+	o := shares.RedriveOptions{All: q.query.Has("all"), DryRun: true, Ends: shares.Ends{}}
+	found, err := shares.Redrive(q.ctx, q.client, q.query.Get("name"), o)
+
+	return struct {
+		shares.Redriven
+		Ends string `json:"ends"` // as text, so that the page rounds no offset
+	}{found, extentText(o.Ends)}, err
 }
 
+// applyRedrive takes only letters that the preview has counted.
 func applyRedrive(q *request) (any, error) {
 	var body struct {
-		Name, To string
-		All      bool
+		Name, To, Ends string
+		All            bool
 	}
 	if err := q.decode(&body); err != nil {
 		return nil, err
 	}
-	return q.redrive(body.Name, shares.RedriveOptions{To: body.To, All: body.All}), nil
+
+	o := shares.RedriveOptions{To: body.To, All: body.All, Ends: shares.Ends{}}
+	if err := parseExtent(body.Ends, &o.Ends); err != nil {
+		return nil, err
+	}
+	return q.redrive(body.Name, o), nil
 }
 
 // redrive answers with events, because many dead letters take longer than a request may.

@@ -24,6 +24,21 @@ func versionOf(facts ...any) string {
 	return hex.EncodeToString(digest[:12])
 }
 
+// extentText returns how far a growing thing reached when it was shown. The page brings the text back unread.
+func extentText(extent any) string {
+	encoded, _ := json.Marshal(extent) // it has only names and offsets
+	return string(encoded)
+}
+
+// parseExtent reads the result of extentText.
+func parseExtent(text string, extent any) error {
+	if text == "null" || json.Unmarshal([]byte(text), extent) != nil {
+		return failure.Invalid("the request does not say what was shown; reload the page")
+	}
+
+	return nil
+}
+
 // checkSeen fails unless the version that the user has seen is the current one. what names the thing, as in "topic orders".
 func checkSeen(what, seen, current string) error {
 	if seen == current {

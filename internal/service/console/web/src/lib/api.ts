@@ -45,6 +45,11 @@ export function isOutage(error: unknown): boolean {
   return error instanceof ApiError && error.outage;
 }
 
+/** Reports whether a request may have had its effect although it has failed. */
+export function isUncertain(error: unknown): boolean {
+  return error instanceof ApiError && (error.status === 0 || error.problem.code === 'K1005');
+}
+
 /** Returns the error for a server that does not answer. */
 export function lostConnection(): ApiError {
   return new ApiError(0, { code: 'K1002', what: "the console's server does not answer", why: '', try: '' });

@@ -1,6 +1,6 @@
 import { useState, type FormEvent, type ReactNode } from 'react';
 import { useAllowed, type Change } from '../lib/allowed';
-import { ApiError, refresh, type Query } from '../lib/api';
+import { isUncertain, refresh, type Query } from '../lib/api';
 import { useSession } from '../lib/session';
 import { oneLine } from '../lib/text';
 import { Command } from './Command';
@@ -70,11 +70,6 @@ export interface ActionDialogProps {
   wide?: boolean;
   /** The fields and the preview. */
   children?: ReactNode;
-}
-
-/** Reports whether a request may have had its effect although it has failed. */
-function isUncertain(error: unknown): boolean {
-  return error instanceof ApiError && (error.status === 0 || error.problem.code === 'K1005');
 }
 
 /** Asks for an action's arguments, shows its command, runs it, and loads the page's data again. */

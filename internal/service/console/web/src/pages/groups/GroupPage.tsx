@@ -1,4 +1,4 @@
-import { useState, type ReactNode } from 'react';
+import type { ReactNode } from 'react';
 import { post, useGet } from '../../lib/api';
 import { klamm } from '../../lib/command';
 import { duration, listed, plural } from '../../lib/format';
@@ -10,18 +10,21 @@ import { Loaded } from '../../ui/States';
 import { GroupState } from './GroupTable';
 import { Members, Offsets, Rebalances } from './GroupTabs';
 import { DeadLetters, RedriveDialog } from './Redrive';
-import { SeekDialog, Undo, type Seeked } from './Seek';
+import { SeekDialog } from './Seek';
 import { Trend } from './Trend';
+import { Undo, usePastMoves } from './Undo';
 import { commandNoun, type Group } from './group';
 
 function DeleteDialog({ group, onClose }: { group: Group; onClose: () => void }): ReactNode {
-  const run = async (): Promise<string> => {
-    await post('/group/delete', { name: group.group });
+  const past = usePastMoves(group);
+  const run = async (seen: string): Promise<string> => {
+    await post('/group/delete', { name: group.group, seen });
+    past.remove(past.all);
     navigate('/groups');
     return `Deleted group ${group.group}.`;
   };
   return (
-    <ActionDialog title={`Delete group ${group.group}`} submit="Delete group" run={run} onClose={onClose}
+    <ActionDialog title={`Delete group ${group.group}`} submit="Delete group" run={run} version={group.version} onClose={onClose}
       command={klamm(`${commandNoun(group)} delete`, [group.group], { confirm: group.group })}
       loss={`The group forgets its position in ${plural(group.offsets.length, 'partition')}. Its consumers start anew when they return.`} />
   );
@@ -38,7 +41,6 @@ function facts(group: Group): ReactNode {
 /** A group: why it does or does not move, its offsets and members, and the actions that fix it. */
 export function GroupPage({ name, tab }: { name: string; tab?: string }): ReactNode {
   const query = useGet<Group>('/group', { name }, { every: 3000 });
-  const [seeked, setSeeked] = useState<Seeked>();
   const group = query.data;
   const actions = group && (
     <>
@@ -52,7 +54,7 @@ export function GroupPage({ name, tab }: { name: string; tab?: string }): ReactN
       )}
       <ActionButton action="/group/seek" on={name} topics={group.offsets.map(({ topic }) => topic)}
         label="Move offsets" kind="primary" harmless>
-        {(close) => <SeekDialog group={group} onDone={setSeeked} onClose={close} />}
+        {(close) => <SeekDialog group={group} onClose={close} />}
       </ActionButton>
     </>
   );
@@ -61,7 +63,7 @@ export function GroupPage({ name, tab }: { name: string; tab?: string }): ReactN
       <Loaded query={query}>
         {(loaded) => (
           <>
-            {seeked && <Undo group={loaded} seeked={seeked} onDone={() => setSeeked(undefined)} />}
+            <Undo group={loaded} />
             <Explanation kind="group" name={name}>
               <Trend group={loaded} at={query.dataUpdatedAt} />
               {loaded.type === 'share' && <DeadLetters name={name} />}

@@ -6,7 +6,7 @@ import { plural } from '../../lib/format';
 import { Link, href } from '../../lib/router';
 import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Checkbox, Field } from '../../ui/Field';
-import { Failure, Skeleton } from '../../ui/States';
+import { Skeleton } from '../../ui/States';
 import { Status, Text } from '../../ui/Text';
 
 interface Redriven {
@@ -14,6 +14,11 @@ interface Redriven {
   found: number;
   written: number;
   gone: number;
+}
+
+interface Counted extends Redriven {
+  /** How far the count went. The redrive goes no further. */
+  ends: string;
 }
 
 /** Says how many dead letters of a share group wait for a redrive, if any do. */
@@ -42,10 +47,11 @@ export function RedriveButtons({ topic }: { topic: string }): ReactNode {
 export function RedriveDialog({ name, onClose }: { name: string; onClose: () => void }): ReactNode {
   const [to, setTo] = useState('');
   const [all, setAll] = useState(false);
-  const { data: letters, error } = useGet<Redriven>('/group/redrive', { name, all });
+  const counted = useGet<Counted>('/group/redrive', { name, all });
+  const letters = counted.isFetchedAfterMount ? counted.data : undefined; // the page's count may be older
   const run = async (): Promise<string> => {
     let result = '';
-    await readEvents(apiURL('/group/redrive'), { name, to: to.trim(), all }, new AbortController().signal, (_, data) => {
+    await readEvents(apiURL('/group/redrive'), { name, to: to.trim(), all, ends: letters?.ends }, new AbortController().signal, (_, data) => {
       const { written, gone } = data as Redriven;
       result = `Gave the group ${plural(written, 'record')} again.${gone > 0 ? ` ${plural(gone, 'record')} had been deleted.` : ''}`;
     });
@@ -53,10 +59,10 @@ export function RedriveDialog({ name, onClose }: { name: string; onClose: () => 
   };
   return (
     <ActionDialog title={`Redrive the dead letters of ${name}`} submit="Redrive" run={run} onClose={onClose}
-      disabled={letters?.found === 0 || (!letters && !error)}
+      version={letters && String(letters.found)} input={String(all)} needs={[counted]} disabled={!letters?.found}
       command={klamm('share redrive', [name], { to: to.trim(), all })}
       loss={letters?.found ? `The records are written again, so every group that reads ${to.trim() || 'their topics'} gets them.` : undefined}>
-      {error ? <Failure error={error} /> : !letters ? <Skeleton rows={1} /> : (
+      {!letters ? !counted.error && <Skeleton rows={1} /> : (
         <p>
           <Link to={href(['topics', letters.from])}><Text value={letters.from} /></Link> has{' '}
           <strong>{plural(letters.found, all ? 'dead letter' : 'new dead letter')}</strong> of this group.

@@ -38,6 +38,7 @@ export interface Member {
 
 /** A group of any type. */
 export interface Group {
+  version: string;
   group: string;
   state: string;
   type: string;
@@ -66,6 +67,7 @@ export interface Move {
 
 /** The preview of a seek. */
 export interface SeekPlan {
+  version: string;
   moves: Move[];
   busy: Problem | null;
 }
@@ -75,7 +77,7 @@ export function commandNoun(group: Group): string {
   return group.type === 'share' ? 'share' : 'group';
 }
 
-/** Returns the value of --to that carries out some moves. */
-export function targetOf(moves: Move[]): string {
-  return moves.map((move) => `${move.topic}:${move.partition}=${Number(move.to_offset) < 0 ? 'none' : move.to_offset}`).join(',');
+/** Returns the value of --to that leads to one end of some moves. */
+export function targetOf(moves: Move[], end: 'from_offset' | 'to_offset'): string {
+  return moves.map((move) => `${move.topic}:${move.partition}=${Number(move[end]) < 0 ? 'none' : move[end]}`).join(',');
 }
