@@ -171,7 +171,7 @@ func Root(a *app.App) *cobra.Command {
 	add("operate", cluster.Noun(a, apply.Export(a)), apply.Command(a), cluster.Nodes(a), partition.Noun(a), backup.Noun(a),
 		mirror.Noun(a, run.MirrorServe(a)), team.Noun(a), user.Noun(a),
 		token.Noun(a), acls.Noun(a), quota.Noun(a), explain.Command(a), debug.Clients(a), debug.Doctor(a, run.Checks()),
-		benchcmd.Noun(a), generate.Noun(a), dump.Noun(a), debug.Noun(a), profile.Noun(a))
+		benchcmd.Noun(a), generate.Noun(a), dump.Noun(a), debug.Noun(a), profile.Noun(a), run.MCP(a))
 	add(other, completion(a), man(a), version(a))
 	add(compat, kafka.Commands(a)...)
 	return newRoot(a, top...)

@@ -44,6 +44,7 @@ func TestAnObserverDiagnosesEverythingReadsNoRecordAndChangesNothing(t *testing.
 
 	o.tryRequests()
 	o.tryRoutes()
+	o.tryTools()
 
 	if after := o.script("state.sh", "shop"); after != before {
 		t.Errorf("the cluster was\n%s\nand is\n%s", before, after)

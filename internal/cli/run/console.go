@@ -22,7 +22,7 @@ func serveConsole(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "serve", Short: "Serve the web console", Args: app.Exactly(),
 		Long: `Serve the web console for Klamm or Apache Kafka. It stores nothing. If the brokers require authentication, so
-does the console, and the cluster's ACLs decide what a user may see and do.
+does the console, and the cluster's ACLs decide what a user may see and do. Assistants read the cluster at /mcp.
 
 The file of --config takes client properties, and the settings listeners, listeners.https.ssl.*, login.*, oidc.*,
 read.only, cluster.name, cluster.colour, schema.registry.url, schema.registry.ssl.*, connect.url, sql.url,
@@ -33,9 +33,7 @@ further cluster.`,
   klamm console serve -b kafka:9092 --registry http://registry:8081 --connect http://connect:8083`,
 	}
 	c.Flags().Bool("read-only", false, "refuse every change")
-	c.Flags().String("registry", "", "URL of the schema registry (env KLAMM_REGISTRY; default: from the profile or klamm dev)")
-	c.Flags().String("connect", "", "URL of a Connect worker (env KLAMM_CONNECT; default: the one of klamm dev)")
-	c.Flags().String("sql", "", "URL of a SQL server (env KLAMM_SQL_SERVER; default: the one of klamm dev)")
+	serviceFlags(c)
 
 	serve := &serveCommand{
 		kind:       services.Named(services.Console),
@@ -47,12 +45,19 @@ further cluster.`,
 	return serve.attach(a, c)
 }
 
+// serviceFlags adds the flags that say where the other services are.
+func serviceFlags(c *cobra.Command) {
+	c.Flags().String("registry", "", "URL of the schema registry (env KLAMM_REGISTRY; default: from the profile or klamm dev)")
+	c.Flags().String("connect", "", "URL of a Connect worker (env KLAMM_CONNECT; default: the one of klamm dev)")
+	c.Flags().String("sql", "", "URL of a SQL server (env KLAMM_SQL_SERVER; default: the one of klamm dev)")
+}
+
 // completeConsole adds the console's own flags to its properties, and what is known about the cluster where they say nothing.
 func completeConsole(a *app.App, c *cobra.Command, properties map[string]string) error {
 	for flag, key := range map[string]string{
 		"read-only": console.KeyReadOnly, "registry": registryclient.KeyURL, "connect": console.KeyConnectURL, "sql": console.KeySQLURL,
 	} {
-		if f := c.Flags().Lookup(flag); f.Changed {
+		if f := c.Flags().Lookup(flag); f != nil && f.Changed {
 			properties[key] = f.Value.String()
 		}
 	}

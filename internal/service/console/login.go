@@ -132,22 +132,26 @@ func logIn(q *request) (any, error) {
 		fresh = &session{method: byToken, authorization: "Bearer " + strings.TrimSpace(body.Token)}
 	}
 
+	// The cache would still accept a user who was just deleted, or her old password.
+	q.console.sessions.logins.Forget(fresh.authorization)
+	return nil, q.concludeLogin(fresh, q.admit(fresh))
+}
+
+// admit checks a password or a token.
+func (q *request) admit(fresh *session) error {
 	if q.console.o.OpenID.Required {
-		return nil, q.concludeLogin(fresh, &failure.Error{
+		return &failure.Error{
 			Code: failure.CodeAuth,
 			What: "this console takes no passwords or tokens",
 			Why:  openid.KeyRequired + " is true",
 			Try:  "log in with single sign-on",
-		})
+		}
 	}
 
 	if strings.Contains(fresh.user, ":") { // the rest of the name would become a part of the password
-		return nil, q.concludeLogin(fresh, failure.Invalid("a user with a colon in the name cannot log in to the console"))
+		return failure.Invalid("a user with a colon in the name cannot log in to the console")
 	}
-
-	// The cache would still accept a user who was just deleted, or her old password.
-	q.console.sessions.logins.Forget(fresh.authorization)
-	return nil, q.concludeLogin(fresh, q.console.sessions.admit(q.ctx, fresh))
+	return q.console.sessions.admit(q.ctx, fresh)
 }
 
 // concludeLogin is where every login succeeds or fails. It begins the session unless there is an error, and returns

@@ -78,9 +78,14 @@ func (s *site) newAPI() http.Handler {
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		writeError(w, failure.NotFound("route", r.Method+" "+r.URL.Path, "reload the page, which may be older than the server"))
 	})
+	return sameOrigin(mux)
+}
+
+// sameOrigin refuses the POSTs of other websites.
+func sameOrigin(next http.Handler) http.Handler {
 	origins := http.NewCrossOriginProtection()
 	origins.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { writeError(w, errOtherOrigin()) }))
-	return origins.Handler(mux)
+	return origins.Handler(next)
 }
 
 func (s *site) serve(w http.ResponseWriter, r *http.Request, rt route) error {
@@ -127,8 +132,13 @@ func (q *request) run(rt route) (any, error) {
 		return rt.handle(q)
 	}
 
+	return q.read(rt.handle)
+}
+
+// read calls a handler that changes nothing, and may call it again.
+func (q *request) read(handle func(*request) (any, error)) (any, error) {
 	return q.askingFirst(func() (any, error) {
-		return client.Persist(q.ctx, q.client, func() (any, error) { return rt.handle(q) })
+		return client.Persist(q.ctx, q.client, func() (any, error) { return handle(q) })
 	})
 }
 

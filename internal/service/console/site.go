@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/decode"
@@ -27,6 +28,7 @@ type site struct {
 	provider    *openid.Provider    // nil without OpenID Connect
 	sessions    *sessions
 	api         http.Handler
+	assistants  func() http.Handler // serves mcpPath
 }
 
 func newSite(owner *Service, path string, o Options, env service.Env) (*site, error) {
@@ -35,24 +37,25 @@ func newSite(owner *Service, path string, o Options, env service.Env) (*site, er
 		return nil, err
 	}
 
-	s := &site{
-		service: owner,
-		path:    path,
-		o:       o,
-		env:     env,
-		logins:  logins,
-		brokers: client.SplitBrokers(env.Client["bootstrap.servers"]),
+	s, err := openSite(o, env, logins)
+	if err != nil {
+		return nil, err
 	}
+
+	s.service, s.path = owner, path
 	s.api = s.newAPI()
+	s.assistants = sync.OnceValue(s.newMCPHandler)
+	return s, s.openProvider()
+}
+
+// openSite returns a site that can run handlers, but serves no HTTP. Without logins, it acts with the credentials in env.
+func openSite(o Options, env service.Env, logins *access.Logins) (s *site, err error) {
+	s = &site{o: o, env: env, logins: logins, brokers: client.SplitBrokers(env.Client["bootstrap.servers"])}
 
 	if o.Descriptors != "" {
 		if s.descriptors, err = decode.ReadDescriptors(o.Descriptors); err != nil {
 			return nil, fmt.Errorf("%s: %w", keyDescriptors, err)
 		}
-	}
-
-	if err := s.openProvider(); err != nil {
-		return nil, err
 	}
 
 	if logins != nil {
@@ -87,11 +90,15 @@ func (s *site) health(ctx context.Context) *service.Problem {
 
 // ServeHTTP serves a request whose path no longer has the base.
 func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if !strings.HasPrefix(r.URL.Path, "/api/") {
+	switch path := r.URL.Path; {
+	case strings.HasPrefix(path, "/api/"):
+		w.Header().Set("Cache-Control", "no-store")
+		s.api.ServeHTTP(w, r)
+	case strings.TrimSuffix(path, "/") == mcpPath:
+		s.assistants().ServeHTTP(w, r)
+	case isBelow(path, "/.well-known"): // an assistant that was refused looks for OAuth there, and must not get the page
+		http.NotFound(w, r)
+	default:
 		serveFile(w, r, s.base())
-		return
 	}
-
-	w.Header().Set("Cache-Control", "no-store")
-	s.api.ServeHTTP(w, r)
 }

@@ -83,6 +83,10 @@ var suites = []suite{
 		wants: []want{optional(strimziOpenAPI, "generated")},
 	},
 	{
+		name: "assistants", folder: "clients/assistants", seconds: 10, klammOnly: true,
+		needs: []*need{clientsOf("clients/assistants", venv)},
+	},
+	{
 		name: "kafka-tests", folder: "clients/kafka-tests", seconds: 15, broker: givenBroker,
 		// These intercept requests or inject faults, which needs a fake broker.
 		maySkip: []string{
