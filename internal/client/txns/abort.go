@@ -3,6 +3,7 @@ package txns
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -48,17 +49,16 @@ func Abort(ctx context.Context, cl *client.Client, described Description) error 
 		switch {
 		case err != nil:
 		case now.State == Ongoing && described.isSame(now):
+			// The answer does not say whether this has aborted anything. Only the next state does.
 			err = fence(ctx, cl, now)
-			begun = begun || errors.Is(err, kerr.ConcurrentTransactions) // the markers are being written
-		case !begun, now.State == Ongoing, now.State == PrepareCommit, now.State == CompleteCommit:
+			begun = true
+		case !begun, slices.Contains([]string{Ongoing, PrepareCommit, CompleteCommit, Empty}, now.State):
 			return errEnded(id, now.State, begun)
 		case now.State == CompleteAbort:
 			// After one abort, a producer may learn the next epoch and go on. Another epoch prevents that.
 			if err = fence(ctx, cl, now); err == nil {
 				return nil
 			}
-		case now.State == Empty:
-			return nil // a new producer has taken the id
 		}
 
 		looksAgain := errors.Is(err, kerr.ConcurrentTransactions) || errors.Is(err, kerr.ProducerFenced) || kerr.IsRetriable(err)

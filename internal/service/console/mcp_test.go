@@ -126,7 +126,7 @@ func TestAnAssistantGetsNoSecretsAndNoMoreThanFits(t *testing.T) {
 
 	err := cl.ProduceSync(t.Context(),
 		&kgo.Record{Topic: "wide", Key: []byte("large"), Value: []byte(strings.Repeat("x", 2*maxAnswerBytes))},
-		&kgo.Record{Topic: "configs", Key: []byte("connector-c"), Value: []byte(`{"properties":{"db.password":"secret-4"}}`)},
+		&kgo.Record{Topic: "configs", Key: []byte("connector-c"), Value: []byte(`{"properties":{"connector.class":"Db","db.password":"secret-4"}}`)},
 	).FirstErr()
 	if err != nil {
 		t.Fatal(err)
@@ -136,7 +136,7 @@ func TestAnAssistantGetsNoSecretsAndNoMoreThanFits(t *testing.T) {
 	for _, c := range []struct{ tool, arguments, want string }{
 		{"list_connectors", "{}", `"name":"c"`},
 		{"describe_connector", `{"name":"c"}`, "[hidden]"},
-		{"get_key", `{"topic":"configs","key":"connector-c"}`, ""},
+		{"get_key", `{"topic":"configs","key":"connector-c"}`, "can hold passwords"},
 		{"get_key", `{"topic":"wide","key":"large"}`, `"cut":true`},
 		{"describe_topic", `{"name":"wide"}`, `"total_partitions":60`},
 		{"describe_topic", `{"name":"wide","limit":100000}`, "limit"},
