@@ -10,7 +10,7 @@ test('a time from the list of records moves a group to that record', { tag: ['@l
   klamm.run(['group', 'seek', 'paste-clock', '--to', 'paste-hours:0=0', '--apply']);
 
   await page.goto(`${klamm.url}/topics/paste-hours`);
-  const shown = await page.getByRole('row', { name: 'h3' }).getByText(/^\d{4}-\d\d-\d\d /).innerText();
+  const shown = await page.getByRole('row', { name: 'h3' }).getByText(/^\d{4}-\d\d-\d\dT/).innerText();
 
   await page.goto(`${klamm.url}/groups/paste-clock`);
   await page.getByRole('button', { name: 'Move offsets' }).click();
