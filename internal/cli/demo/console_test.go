@@ -49,6 +49,9 @@ var parameters = map[string]string{
 	"/queue":               "name=$/queues:queue",
 	"/queue/schedules":     "name=$/queues:queue",
 	"/queue/dead":          "name=$/queues:queue",
+	"/queue/dead/count":    "name=$/queues:queue",
+	"/queue/dead/job":      "name=emails&place=$/queue/dead?name=emails:place",
+	"/quota":               `entity={"user":"ada"}`,
 	"/topic/jobs":          "name=$/topics:name",
 	"/topic/pending":       "name=emails.later",
 	"/topic/redrive":       "name=dlq.emails",
@@ -58,6 +61,7 @@ var parameters = map[string]string{
 	"/transaction":         "name=$/transactions:transactional_id",
 	"/transaction/explain": "name=$/transactions:transactional_id",
 	"/user":                "name=$/users:principal",
+	"/user/deletion":       "name=$/users:name",
 }
 
 // turnedOff has the routes of features that the demo lacks. Their pages show an empty state that says how to get them.

@@ -72,7 +72,11 @@ func (s *settlement) redrive(ctx context.Context, why string) (shares.Redriven, 
 		s.o.Note("%s, an interrupted or concurrent retry can send jobs twice", why)
 	}
 
-	return shares.Redrive(ctx, s.cl, s.letters.queue, shares.RedriveOptions{Remove: true, Before: s.o.Extent, Note: s.o.Note})
+	o := shares.RedriveOptions{Remove: true, Note: s.o.Note}
+	if s.o.Extent != nil {
+		o.Ends = shares.Ends{s.letters.name: s.o.Extent}
+	}
+	return shares.Redrive(ctx, s.cl, s.letters.queue, o)
 }
 
 // Discard deletes dead jobs. Found of its result counts them.

@@ -36,8 +36,6 @@ type RedriveOptions struct {
 	// Remove deletes the dead letters instead of remembering a position. They must be copies, and all be the group's.
 	// Those whose records are refused stay, and make the run fail at its end.
 	Remove bool
-	// Before spares the dead letters from some offset on, by partition, and those of other partitions. Nil spares none.
-	Before map[int32]int64
 	// DryRun only counts the dead letters.
 	DryRun bool
 	// Ends is filled by a dry run. With the same one, the real call spares the letters that have arrived since. It may be nil.
@@ -155,11 +153,6 @@ func (d *redrive) runFrom(ctx context.Context) error {
 	spans, err := records.Resolve(ctx, d.cl, []string{d.From}, nil, records.Whole(), true)
 	if err != nil {
 		return err
-	}
-	if d.o.Before != nil {
-		for i, span := range spans {
-			spans[i].End = max(min(span.End, d.o.Before[span.Partition]), span.Start)
-		}
 	}
 
 	position := RedrivePrefix + d.group

@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 
@@ -148,14 +147,14 @@ func countDeadJobs(q *request) (any, error) {
 		return nil, err
 	}
 
-	extent := queues.Extent{}
-	planned, err := queues.Discard(q.ctx, q.client, name, queues.SettleOptions{All: true, DryRun: true, Extent: extent})
+	ends := queues.Extent{}
+	planned, err := queues.Discard(q.ctx, q.client, name, queues.SettleOptions{All: true, DryRun: true, Extent: ends})
 
 	return struct {
 		Count   int64         `json:"count"`
 		Extent  queues.Extent `json:"extent"`
 		Version string        `json:"version"`
-	}{planned.Found, extent, version}, err
+	}{planned.Found, ends, version}, err
 }
 
 // readDeadJobs returns the queue and the dead jobs that a request selects: those at some places, or all within an extent.
@@ -164,7 +163,7 @@ func readDeadJobs(q *request) (name string, o queues.SettleOptions, err error) {
 		Name, Seen string
 		IDs        []string
 		All        bool
-		Extent     map[int32]json.Number
+		Extent     extent
 	}
 	if err := q.decode(&body); err != nil {
 		return "", o, err
@@ -185,13 +184,8 @@ func readDeadJobs(q *request) (name string, o queues.SettleOptions, err error) {
 		return "", o, failure.Invalid("the request needs either the places of dead jobs, or all with an extent")
 	}
 
-	o = queues.SettleOptions{All: true, Extent: queues.Extent{}}
-	for partition, end := range body.Extent {
-		if o.Extent[partition], err = end.Int64(); err != nil {
-			return "", o, failure.Invalid("extent: %q is not an offset", end)
-		}
-	}
-	return body.Name, o, nil
+	ends, err := body.Extent.offsets()
+	return body.Name, queues.SettleOptions{All: true, Extent: ends}, err
 }
 
 func retryDeadJobs(q *request) (any, error) {

@@ -154,23 +154,28 @@ func previewRedrive(q *request) (any, error) {
 
 	return struct {
 		shares.Redriven
-		Ends string `json:"ends"` // as text, so that the page rounds no offset
-	}{found, extentText(o.Ends)}, err
+		Ends shares.Ends `json:"ends"`
+	}{found, o.Ends}, err
 }
 
 // applyRedrive takes only letters that the preview has counted.
 func applyRedrive(q *request) (any, error) {
 	var body struct {
-		Name, To, Ends string
-		All            bool
+		Name, To string
+		All      bool
+		Ends     map[string]extent
 	}
 	if err := q.decode(&body); err != nil {
 		return nil, err
 	}
 
 	o := shares.RedriveOptions{To: body.To, All: body.All, Ends: shares.Ends{}}
-	if err := parseExtent(body.Ends, &o.Ends); err != nil {
-		return nil, err
+	for topic, shown := range body.Ends {
+		ends, err := shown.offsets()
+		if err != nil {
+			return nil, err
+		}
+		o.Ends[topic] = ends
 	}
 	return q.redrive(body.Name, o), nil
 }

@@ -24,19 +24,18 @@ func versionOf(facts ...any) string {
 	return hex.EncodeToString(digest[:12])
 }
 
-// extentText returns how far a growing thing reached when it was shown. The page brings the text back unread.
-func extentText(extent any) string {
-	encoded, _ := json.Marshal(extent) // it has only names and offsets
-	return string(encoded)
-}
+// extent is where each partition of a log ended when it was shown, as the page sends it back. Long offsets come as strings.
+type extent map[int32]json.Number
 
-// parseExtent reads the result of extentText.
-func parseExtent(text string, extent any) error {
-	if text == "null" || json.Unmarshal([]byte(text), extent) != nil {
-		return failure.Invalid("the request does not say what was shown; reload the page")
+func (e extent) offsets() (ends map[int32]int64, err error) {
+	ends = map[int32]int64{}
+	for partition, end := range e {
+		if ends[partition], err = end.Int64(); err != nil {
+			return nil, failure.Invalid("extent: %q is not an offset", end)
+		}
 	}
 
-	return nil
+	return ends, nil
 }
 
 // checkSeen fails unless the version that the user has seen is the current one. what names the thing, as in "topic orders".

@@ -144,7 +144,7 @@ export function ActionDialog(props: ActionDialogProps): ReactNode {
             <div className="row"><button type="button" onClick={accept}>Continue with the new state</button></div>
           </div>
         )}
-        <div className="row end">
+        <div className="row end buttons">
           <button type="button" data-cancel onClick={close}>Cancel</button>
           <button type="submit" className={props.loss === undefined ? 'primary' : 'primary danger'}
             disabled={unconfirmed || props.disabled || missing.length > 0 || seen.isOutdated} aria-busy={running}>

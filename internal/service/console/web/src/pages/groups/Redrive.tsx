@@ -1,5 +1,5 @@
 import { useState, type ReactNode } from 'react';
-import { apiURL, useGet } from '../../lib/api';
+import { apiURL, useGet, type Int64 } from '../../lib/api';
 import { klamm } from '../../lib/command';
 import { readEvents } from '../../lib/events';
 import { plural } from '../../lib/format';
@@ -18,7 +18,7 @@ interface Redriven {
 
 interface Counted extends Redriven {
   /** How far the count went. The redrive goes no further. */
-  ends: string;
+  ends: Record<string, Record<number, Int64>>;
 }
 
 /** Says how many dead letters of a share group wait for a redrive, if any do. */

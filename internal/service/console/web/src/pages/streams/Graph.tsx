@@ -1,6 +1,6 @@
 import dagre from '@dagrejs/dagre';
 import { useMemo, type ReactNode } from 'react';
-import { rate, time } from '../../lib/format';
+import { rate, timeToSecond } from '../../lib/format';
 import { Link, href } from '../../lib/router';
 import { oneLine } from '../../lib/text';
 import type { Details, Topology, TopologyNode } from './api';
@@ -52,7 +52,7 @@ function factsOf(node: TopologyNode, { inputs, topics, clocks }: Details): (stri
   if (node.kind === 'store') {
     const clock = clocks?.find(({ name }) => name === node.name);
     const late = Number(clock?.late_records);
-    return [!!clock?.slowest_time && time(clock.slowest_time).slice(0, 19), late > 0 && `${compact.format(late)} late`];
+    return [!!clock?.slowest_time && timeToSecond(clock.slowest_time), late > 0 && `${compact.format(late)} late`];
   }
   return [node.kind === 'processor' && node.subtopology !== '' && `subtopology ${oneLine(node.subtopology)}`];
 }
