@@ -30,7 +30,7 @@ test('a group that lags is explained, moved and moved back', { tag: '@kafka' }, 
   const dialog = page.getByRole('dialog');
   await dialog.getByLabel('Move to').selectOption('A time');
   await dialog.getByLabel('Time', { exact: true }).fill('yesterday or so');
-  await expect(dialog.getByText('yesterday or so is not an offset')).toBeVisible();
+  await expect(dialog.getByText('"yesterday or so" is not an offset')).toBeVisible();
   await dialog.getByLabel('Move to').selectOption('The end');
   await expect(dialog.getByRole('row', { name: 'invoices:0 4 15 0 11' })).toBeVisible();
   await expect(dialog).toContainText(/On cluster \S+:\d+The group skips 20 records/);
