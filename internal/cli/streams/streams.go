@@ -12,7 +12,9 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/applications"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/foundation/text"
 )
@@ -120,6 +122,10 @@ outdated; for a Java application, delete its state directory or call cleanUp.`,
 		if len(doomed.Members) > 0 {
 			return doomed.Busy("reset")
 		}
+		if why := resetLoss(ctx, cl, a.SQLServer(), doomed); why != "" {
+			return &failure.Error{Code: failure.CodeRefused, What: doomed.Group + " was not reset", Why: why}
+		}
+
 		for _, t := range doomed.InternalTopics {
 			a.Say("%s delete topic %s", harm.Will(), t.Topic)
 		}
@@ -137,4 +143,20 @@ outdated; for a Java application, delete its state directory or call cleanUp.`,
 		return nil
 	})
 	return c
+}
+
+// resetLoss says why the SQL query that runs as an application must not be reset, or returns "". The SQL server is usually
+// stopped for a reset, so one that does not answer is no obstacle.
+func resetLoss(ctx context.Context, cl *client.Client, sqlServer string, doomed applications.Application) string {
+	if doomed.Query == "" || sqlServer == "" {
+		return ""
+	}
+
+	queries, _ := health.ListQueries(ctx, cl.Config.HTTPClient(), sqlServer)
+	for _, query := range queries {
+		if query.Group == doomed.Group {
+			return query.ResetLoss()
+		}
+	}
+	return ""
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/reports"
 )
@@ -158,4 +159,14 @@ func ListQueries(ctx context.Context, web *http.Client, url string) ([]Query, er
 	}
 
 	return answers[0].Queries, nil
+}
+
+// ResetLoss says why the query would not compute its state again after a reset. It returns "" if it would, or that is unknown.
+func (q Query) ResetLoss() string {
+	if !client.Deref(q.StartsAtEnd) {
+		return ""
+	}
+
+	return "query " + q.ID + " starts at the end of its input, so it would lose its state and not compute it again; " +
+		"drop its stream or table, and create it again with auto.offset.reset set to earliest"
 }

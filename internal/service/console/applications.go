@@ -192,12 +192,9 @@ func resetObstacle(a applications.Application, queries []health.Query) string {
 		return "it runs materialized views; to compute one again, run ALTER MATERIALIZED VIEW with REBUILD"
 	case len(queries) == 0 || queries[0].StartsAtEnd == nil:
 		return "no SQL server has said where query " + a.Query + " would start; klamm streams reset does not ask for that"
-	case *queries[0].StartsAtEnd:
-		return "query " + a.Query + " starts at the end of its input, so it would lose its state and not compute it again; " +
-			"drop its stream or table, and create it again with auto.offset.reset set to earliest"
 	}
 
-	return ""
+	return queries[0].ResetLoss()
 }
 
 func resetApplication(q *request) (any, error) {

@@ -99,6 +99,12 @@ test('a pool shows its views and their topics, and only a query that would start
     await page.getByRole('button', { name: 'Reset' }).click();
     await expect(page.getByRole('dialog')).toContainText(text);
   }
+
+  const recent = /\w+_RECENT_\d+/.exec(klamm.run(['sql', 'SHOW QUERIES']))?.[0] ?? '';
+  const group = klamm.run(['streams', 'list', '-o', 'name']).split('\n').find((name) => name.includes(recent)) ?? '';
+  klamm.run(['sql', `PAUSE ${recent}`]);
+  await expect.poll(() => klamm.shell(`klamm streams reset ${group} -y 2>&1 || true`)).toContain('starts at the end');
+
   await expect.poll(() => klamm.run(['sql', 'SELECT n FROM whole', '-o', 'jsonl'])).toMatch(/:2\}/);
 
   const query = /CTAS_WHOLE_\d+/.exec(klamm.run(['sql', 'SHOW QUERIES']))?.[0] ?? '';
