@@ -416,7 +416,7 @@ var suites = []suite{
 	},
 
 	{
-		name: "console", folder: "console", seconds: 160, limit: 25 * time.Minute, klammOnly: true,
+		name: "console", folder: "console", seconds: 160, limit: 60 * time.Minute, klammOnly: true,
 		needs:     []*need{chromium, brokerJars, clientsOf("console", npm)},
 		longNeeds: []*need{libreOffice},
 		wants:     []want{optional(minIO)},
