@@ -27,7 +27,7 @@ var (
 	klamm      = flag.String("klamm", "./klamm", "the klamm binary")
 	port       = flag.Int("port", 21900, "the first of 18 free ports")
 	partitions = flag.String("partitions", "16,10000", "the partitions of each row, with commas")
-	rounds     = flag.Int("rounds", 5, "how often to measure with and without cuts; the table has the medians")
+	rounds     = flag.Int("rounds", 5, "how often to measure with and without cuts, for the medians; 0 measures only the way back")
 	duration   = flag.Duration("duration", 20*time.Second, "how long each measurement takes; a cut comes every 5s")
 	pace       = flag.Int("pace", 5000, "records a second while the p99 is measured")
 	difference = flag.Int("differ-mib", 32, "MiB that each cluster gets alone before the way back")
@@ -48,8 +48,8 @@ func run() (err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
-	if *rounds < 1 || *pace < 1 || *difference < 1 || *duration < time.Second {
-		return errors.New("-rounds, -pace and -differ-mib must be at least 1, and -duration at least 1s")
+	if *rounds < 0 || *pace < 1 || *difference < 1 || *duration < time.Second {
+		return errors.New("-rounds must be at least 0, -pace and -differ-mib at least 1, and -duration at least 1s")
 	}
 	if *klamm, err = filepath.Abs(*klamm); err != nil {
 		return err
@@ -117,6 +117,10 @@ func (s samples) String() string {
 
 // cells returns the medians with some decimals, and their ratio.
 func (s samples) cells(decimals int) string {
+	if len(s) == 0 {
+		return "- | - | -"
+	}
+
 	without, with := quantile(s[false], 0.5), quantile(s[true], 0.5)
 	return fmt.Sprintf("%.*f | %.*f | %.2f", decimals, without, decimals, with, with/without)
 }
