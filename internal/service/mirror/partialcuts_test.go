@@ -15,6 +15,7 @@ import (
 // obstacles each keep the topic logs from being copied. It has a copy with one record before.
 var obstacles = map[string]func(f *fixture){
 	"stopped": func(f *fixture) {
+		f.new.keepReading("logs")
 		f.check(f.store.Pause(f.ctx, name))
 		time.Sleep(5 * time.Second)
 		f.old.mustWrite("logs", 0, "l=2", "l=3")
@@ -103,6 +104,7 @@ func TestACutWaitsForALaggingTopicThatAnExactlyOnceJobReads(t *testing.T) {
 		stop := f.old.runJob(1, 0)
 		f.awaitCut()
 
+		f.new.keepReading("input")
 		f.check(f.store.Pause(f.ctx, name))
 		time.Sleep(10 * time.Second)
 		stop()

@@ -284,6 +284,7 @@ func TestAStandbyKeepsWhatItsCutNeedsUntilItIsTurnedOff(t *testing.T) {
 		awaitRecords(4)
 
 		// A topic with transactions that has stopped keeps the cut where it is.
+		f.new.keepReading("doomed")
 		f.check(f.store.Pause(f.ctx, name))
 		f.old.begin("payer", "doomed", "d2", "d3")(true)
 		f.old.trim("doomed", 3)

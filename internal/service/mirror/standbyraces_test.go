@@ -167,6 +167,7 @@ func TestATopicThatLeavesTheMirrorLeavesItsCut(t *testing.T) {
 		s := f.billedStandby()
 
 		// A topic with transactions that has stopped keeps the cut where it is.
+		f.new.keepReading("doomed")
 		f.check(f.store.Pause(f.ctx, name))
 		f.old.begin("payer", "doomed", "d2", "d3")(true)
 		f.old.trim("doomed", 3)

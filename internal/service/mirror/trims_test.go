@@ -1,9 +1,13 @@
 package mirror
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/protocol/queue"
@@ -65,5 +69,66 @@ func TestASkipEndsMoreTransactionsThanItHasOffsets(t *testing.T) {
 		if d := f.caughtUp(); f.same("jobs", 1) != 1 || len(d.Problems()) > 0 {
 			t.Errorf("%+v", d)
 		}
+	})
+}
+
+// keepReading runs a member of the group reader until the test ends.
+func (c *cluster) keepReading(topic string) {
+	c.f.t.Helper()
+	c.commit("reader", topic, 0)
+
+	assigned := make(chan struct{})
+	signal := sync.OnceFunc(func() { close(assigned) })
+	c.Client(c.f.t, kgo.ConsumerGroup("reader"), kgo.ConsumeTopics(topic),
+		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { signal() }))
+	<-assigned
+}
+
+func TestATrimPastAStandbysCopyHoldsUpNoGroup(t *testing.T) {
+	for _, transactions := range []bool{false, true} {
+		t.Run(fmt.Sprint("transactions=", transactions), func(t *testing.T) {
+			inBubble(t, 1, func(t *testing.T, f *fixture) {
+				f.old.CreateTopic(t, "logs", 1, 1)
+				f.old.mustWrite("logs", 0, "l=1")
+				s := f.billedStandby()
+				end := func(bool) {}
+				if transactions {
+					end = f.old.begin("logger", "logs", "open")
+					f.awaitCut()
+				}
+				f.new.keepReading("orders") // only a reader of the trimmed topic counts
+
+				s.kill()
+				end(true)
+				f.old.mustWrite("logs", 0, numbered("b", 7)...)
+				f.old.trim("logs", 6)
+				f.old.commit("billing", "orders", 7)
+
+				f.start()
+				f.awaitCut()
+				f.awaitGroup("billing", mirrors.GroupReady)
+				if d := f.caughtUp(); len(d.Problems()) > 0 || !strings.Contains(fmt.Sprint(d.Notes), "before they were copied") {
+					t.Errorf("the notes are %v", d.Notes)
+				}
+
+				// The group may have written its results to logs, so its offset must not arrive without them.
+				f.take(mirrors.Failover)
+				if at := f.new.offset("billing", "orders"); at != 7 || f.same("logs", 1) == 0 {
+					t.Errorf("the group is at offset %d, and the copy has %v", at, f.new.read("logs", 0, true))
+				}
+			})
+		})
+	}
+}
+
+func TestATrimStopsAStandbysCopyThatAGroupIsReading(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.billedStandby().kill()
+		f.new.keepReading("orders")
+		f.old.mustWrite("orders", 0, numbered("b", 3)...)
+		f.old.trim("orders", 11)
+
+		f.start()
+		f.awaitProblem("deleted offsets 9 to 10 before they were copied, and group reader reads the copy")
 	})
 }

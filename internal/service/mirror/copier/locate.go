@@ -54,6 +54,8 @@ type locator struct {
 	*Copier
 	originals, copies *layout.Layout
 	partitions        []*partition
+	// readers calls findReaders once, however many partitions need it.
+	readers func() (map[string]string, error)
 }
 
 // locate passes each partition that can continue to ready, which takes it over. It returns the others, with their errors.
@@ -63,6 +65,7 @@ func (c *Copier) locate(ctx context.Context, partitions []*partition, ready func
 	}
 
 	l := &locator{Copier: c, partitions: partitions}
+	l.readers = sync.OnceValues(func() (map[string]string, error) { return l.findReaders(ctx) })
 	if err := l.findLeaders(ctx); err != nil {
 		failAll(partitions, err)
 		return partitions

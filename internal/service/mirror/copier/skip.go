@@ -2,20 +2,25 @@ package copier
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/service/mirror/layout"
+	"github.com/klamm/klamm/internal/service/mirror/offsets"
 )
 
 // checkSkip returns an error unless a partition may continue at the original's start, which has passed it. Nobody can rely on a
 // copy that has never been whole. Stream applications delete what they have read from their repartition topics, and Klamm what is
 // finished from its queues, so nobody will miss those records either.
-func (c *Copier) checkSkip(ctx context.Context, p *partition, start int64) error {
+//
+// A standby continues in any topic. A stop would bring no record back, and would hold up the offsets of every group that may
+// write to the topic. Only a consumer of the copy has to be protected, because it would pass the gap without an error.
+func (l *locator) checkSkip(ctx context.Context, p *partition, start int64) error {
 	if mirrors.IsRepartition(p.id.Topic) {
 		return nil
 	}
 
-	config, err := c.configs.of(ctx, c.From, p.id.Topic)
+	config, err := l.configs.of(ctx, l.From, p.id.Topic)
 	p.skipsFinished = config.selfTrims
 
 	switch {
@@ -23,8 +28,30 @@ func (c *Copier) checkSkip(ctx context.Context, p *partition, start int64) error
 		return nil
 	case err != nil:
 		return reading(err)
+	case !l.Standby:
+		return trimmedPast(p.next, start)
 	}
-	return trimmedPast(p.next, start)
+
+	readers, err := l.readers()
+	if err != nil {
+		return fmt.Errorf("cannot find out who reads the copy: %w", err)
+	}
+	if group := readers[p.id.Topic]; group != "" {
+		return stopBehind("%v, and group %s reads the copy", trimmedPast(p.next, start), group)
+	}
+	return nil
+}
+
+// findReaders returns a group that is reading each copy, if there is one.
+func (l *locator) findReaders(ctx context.Context) (map[string]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, layout.Timeout)
+	defer cancel()
+
+	topics := map[string]*mirrors.Topic{}
+	for _, p := range l.partitions {
+		topics[p.id.Topic] = p.topic
+	}
+	return offsets.Readers(ctx, l.To, topics)
 }
 
 // noteSkip counts and returns the offsets that the original has deleted before they were copied. An empty copy misses none.

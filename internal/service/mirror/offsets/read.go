@@ -37,6 +37,10 @@ type listing struct{ share, members bool }
 
 // list returns the groups of a cluster that the mirror includes.
 func (m *Mover) list(ctx context.Context, cl *client.Client) (map[string]listing, error) {
+	return listGroups(ctx, cl, m.Definition.CopiesGroup)
+}
+
+func listGroups(ctx context.Context, cl *client.Client, includes func(group string) bool) (map[string]listing, error) {
 	listed, err := cl.Admin.ListGroups(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list the groups: %w", err)
@@ -45,7 +49,7 @@ func (m *Mover) list(ctx context.Context, cl *client.Client) (map[string]listing
 	all := map[string]listing{}
 	var stateless []string // brokers before Kafka 2.6 list no state
 	for name, g := range listed {
-		if !m.Definition.CopiesGroup(name) {
+		if !includes(name) {
 			continue
 		}
 
