@@ -19,6 +19,8 @@ import (
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/protocol/copying"
 	"github.com/klamm/klamm/internal/protocol/mirroring"
+	"github.com/klamm/klamm/internal/protocol/points"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
 // pair is some topics in both clusters.
@@ -49,6 +51,11 @@ func (p pair) prune() *reconcile.Prune {
 	return &reconcile.Prune{Key: func(_ reconcile.Kind, name, key string) bool {
 		if _, isOverridden := p.overridden(name)[key]; isOverridden {
 			return !p.Reversed
+		}
+
+		// An operator may back a topic up only where its copy is.
+		if key == points.KeyInclude && tiering.IsTrue(p.to.Topics[name].Configs[key]) {
+			return false
 		}
 
 		_, known := p.from.Effective(name, key)
