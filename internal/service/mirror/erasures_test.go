@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/klamm/klamm/internal/client/erasures"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/client/topics"
@@ -165,5 +167,22 @@ func TestAMirrorKnowsWhenItHasMissedAnErasure(t *testing.T) {
 		})
 		f.caughtUp()
 		f.new.expectValues("plain", "a=1", "b=1")
+	})
+}
+
+func TestAReversalOutlastsASlowListOfErasures(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.billedStandby()
+		f.take(mirrors.Failover)
+
+		reached, release := f.old.hold(kmsg.DeleteRecords, nil)
+		<-reached
+		_, err := f.store.Begin(f.ctx, name, mirrors.Reverse, nil)
+		f.check(err)
+
+		// Virtual time would stand still if the poll waited for a mutex.
+		time.Sleep(time.Minute)
+		release()
+		f.caughtUp()
 	})
 }

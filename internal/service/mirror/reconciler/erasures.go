@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -34,7 +33,9 @@ type erasureFollower struct {
 	progress atomic.Pointer[mirrors.ErasureProgress]
 	failure  atomic.Pointer[error]
 
-	mu sync.Mutex // is held during a round, and guards what follows
+	// turn is full during a round, and guards what follows. A round waits for the network, and a poll that waits for a round must
+	// still end at its deadline.
+	turn chan struct{}
 	// supported says that the originals' cluster can erase, and askedAt is when it was last asked.
 	supported bool
 	askedAt   time.Time
@@ -63,8 +64,12 @@ func (r *Reconciler) followErasures(ctx context.Context) {
 }
 
 func (f *erasureFollower) follow(ctx context.Context) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	select {
+	case f.turn <- struct{}{}:
+		defer func() { <-f.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 
 	// The poll reports a cluster that cannot be reached.
 	from, err := f.originals(ctx)

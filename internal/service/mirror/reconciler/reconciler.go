@@ -119,7 +119,12 @@ func New(o Options) *Reconciler {
 	}
 
 	for _, reversed := range []bool{false, true} {
-		r.erasures = append(r.erasures, &erasureFollower{r: r, reversed: reversed, left: map[erasing.ID][]erasure.Part{}})
+		r.erasures = append(r.erasures, &erasureFollower{
+			r:        r,
+			reversed: reversed,
+			turn:     make(chan struct{}, 1),
+			left:     map[erasing.ID][]erasure.Part{},
+		})
 	}
 	return r
 }
