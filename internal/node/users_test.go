@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/sasl"
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -145,6 +146,28 @@ func TestWithoutAnAuthorizerOnlySuperUsersManageLogins(t *testing.T) {
 	}
 	if tokens, err := ann.DescribeDelegationTokens(t.Context()); err != nil || len(tokens) > 0 {
 		t.Errorf("she reads %d tokens of others; %v", len(tokens), err)
+	}
+}
+
+func TestOnlyAUserWhoMayChangePasswordsGetsTheirKeys(t *testing.T) {
+	t.Parallel()
+	n := bootWithLogins(t)
+
+	for user, wanted := range map[string]int{"admin": 3, "ann": 0} {
+		request := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+		request.UnknownTags.Set(tagged.Credential, nil)
+		response, err := request.RequestWith(t.Context(), connectAs(t, n, scram.Auth{User: user, Pass: user}))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		keys := 0
+		for _, result := range response.Results {
+			keys += result.CredentialInfos[0].UnknownTags.Len()
+		}
+		if len(response.Results) != 3 || keys != wanted {
+			t.Errorf("%s gets %d users with %d keys", user, len(response.Results), keys)
+		}
 	}
 }
 

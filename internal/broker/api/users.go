@@ -6,8 +6,10 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/foundation/code"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/security/scram"
 )
 
 // userAPIs serves the APIs about users and their passwords.
@@ -53,7 +55,8 @@ func (api *userAPIs) alterUserScramCredentials(ctx context.Context, c *rpc.Call,
 	return a
 }
 
-// describeUserScramCredentials tells which users have passwords, but nothing about these.
+// describeUserScramCredentials tells which users have passwords. It adds their salted keys only for a caller who asks for
+// them, and who could replace every password anyway.
 func (api *userAPIs) describeUserScramCredentials(c *rpc.Call, q *wire.DescribeUserScramCredentialsRequest, r *rpc.Reply) wire.Message {
 	if tooMany(r, len(q.Users)) {
 		return nil
@@ -66,6 +69,10 @@ func (api *userAPIs) describeUserScramCredentials(c *rpc.Call, q *wire.DescribeU
 		}
 		return a
 	}
+
+	_, withKeys := q.Tags.Field(tagged.Credential)
+	withKeys = withKeys && api.managesLogins(c) && api.allowed(c, auth.Alter, auth.Cluster, auth.ClusterName)
+
 	type result = wire.DescribeUserScramCredentialsResponseDescribeUserScramCredentialsResult
 	found := map[string]*result{}
 	var names []string // in the order of the response
@@ -74,7 +81,13 @@ func (api *userAPIs) describeUserScramCredentials(c *rpc.Call, q *wire.DescribeU
 			found[s.Name] = &result{User: s.Name}
 			names = append(names, s.Name)
 		}
-		found[s.Name].CredentialInfos = append(found[s.Name].CredentialInfos, wire.DescribeUserScramCredentialsResponseCredentialInfo{Mechanism: s.Mechanism, Iterations: s.Iterations})
+
+		info := wire.DescribeUserScramCredentialsResponseCredentialInfo{Mechanism: s.Mechanism, Iterations: s.Iterations}
+		if withKeys {
+			keys := scram.Credential{Salt: s.Salt, StoredKey: s.StoredKey, ServerKey: s.ServerKey}
+			info.Tags = wire.OneTag(tagged.Credential, keys.Encode())
+		}
+		found[s.Name].CredentialInfos = append(found[s.Name].CredentialInfos, info)
 	}
 	if len(q.Users) > 0 {
 		names = nil

@@ -191,6 +191,19 @@ type ACLs struct {
 	Created []acl.Entry `json:"created"`
 }
 
+// Users is the record of the passwords that a standby has copied, and may therefore change and delete.
+type Users struct {
+	Copied []Credential `json:"copied"`
+}
+
+// Credential identifies a user's password by its salt, which a broker tells everybody who tries to log in.
+type Credential struct {
+	User      string `json:"user"`
+	Mechanism int8   `json:"mechanism"`
+	// Salt is in hexadecimal.
+	Salt string `json:"salt"`
+}
+
 // Waits is the record of what holds up the partitions of one instance.
 type Waits struct {
 	Waits []Wait `json:"waits"`

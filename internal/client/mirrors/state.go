@@ -24,6 +24,7 @@ const (
 	kindShifts    = "shifts"
 	kindGroup     = "group"
 	kindACLs      = "acls"
+	kindUsers     = "users"
 	kindWaits     = "waits"
 	kindStatus    = "status"
 	kindCheck     = "check"
@@ -51,8 +52,9 @@ type Stored struct {
 	Topics map[string]*Topic
 	Groups map[string]*Group
 	Waits  map[string]*Waits
-	// ACLs may be nil.
-	ACLs *ACLs
+	// ACLs and Users may be nil.
+	ACLs  *ACLs
+	Users *Users
 	// CommonCut is nil unless the mirror is a standby. CutTopics and CutGroups are the rest of that cut.
 	CommonCut *CommonCut
 	CutTopics map[string]*CutTopic
@@ -154,6 +156,8 @@ func (m *Stored) apply(kind, rest string, value []byte) (err error) {
 		}
 	case kindACLs:
 		m.ACLs, err = decode[ACLs](value)
+	case kindUsers:
+		m.Users, err = decode[Users](value)
 	case kindStatus:
 		m.status = slices.Clone(value)
 		m.statuses++
@@ -288,6 +292,9 @@ func (m *Stored) PutMirror(r *Mirror) statelog.Record { return encode(r, kindMir
 
 // PutACLs returns the record that stores the ACLs that the mirror has created.
 func (m *Stored) PutACLs(a *ACLs) statelog.Record { return encode(a, kindACLs, m.Name) }
+
+// PutUsers returns the record that stores the passwords that the mirror has copied.
+func (m *Stored) PutUsers(u *Users) statelog.Record { return encode(u, kindUsers, m.Name) }
 
 // PutStatus returns the record that stores the mirror's status.
 func (m *Stored) PutStatus(s *Status) statelog.Record {

@@ -28,7 +28,7 @@ type Verdict struct {
 	ExcludedTopics Excluded `json:"excluded_topics,omitzero"`
 	// MissingGroups have no offsets to continue at.
 	MissingGroups []string `json:"missing_groups"`
-	// MissingUsers cannot log in, because no request reveals a password.
+	// MissingUsers cannot log in. Only a standby copies users.
 	MissingUsers []string `json:"missing_users"`
 	// UsersCompared says that MissingUsers is known.
 	UsersCompared bool `json:"users_compared"`

@@ -3,6 +3,7 @@ package controller
 import (
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/scram"
 )
@@ -55,13 +56,22 @@ func alterUserScramCredentials(req *wire.AlterUserScramCredentialsRequest) Decis
 		}
 		for _, u := range req.Upsertions {
 			change(u.Name, u.Mechanism, func(m scram.Mechanism) (metadata.Record, error) {
-				if len(u.SaltedPassword) == 0 {
+				encoded, isCopy := u.Tags.Field(tagged.Credential)
+				if len(u.SaltedPassword) == 0 && !isCopy {
 					return nil, code.Errorf(code.UnacceptableCredential, "The salted password of user %q is empty, so everybody would know it.", u.Name)
 				}
 				if u.Iterations < scram.LeastIterations || u.Iterations > scram.MostIterations {
 					return nil, code.Errorf(code.UnacceptableCredential, "%d iterations are not from %d to %d.", u.Iterations, scram.LeastIterations, scram.MostIterations)
 				}
-				return CredentialRecord(u.Name, m, m.Credential(u.SaltedPassword, u.Salt, int(u.Iterations))), nil
+				if !isCopy {
+					return CredentialRecord(u.Name, m, m.Credential(u.SaltedPassword, u.Salt, int(u.Iterations))), nil
+				}
+
+				copied, ok := m.DecodeCredential(encoded, int(u.Iterations))
+				if !ok {
+					return nil, code.Errorf(code.UnacceptableCredential, "The keys of user %q are too short for %s.", u.Name, m)
+				}
+				return CredentialRecord(u.Name, m, copied), nil
 			})
 		}
 		return append(recs, endTokensOf(img, deletedUsers(img, recs))...), resp, nil

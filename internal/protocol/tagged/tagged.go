@@ -84,6 +84,7 @@ const (
 	Erasures      = 0x6b95 // a query about erasures, instead of deleting records
 	Incarnation   = 0x6b7a // the cluster's latest restore, failover and truncation; no request has to ask for it
 	Lookup        = 0x6b90 // a search for the records of some keys, instead of offsets
+	Credential    = 0x6b6b // the salted keys of a password, which a standby reads and sets
 )
 
 // Fields about topics that get more partitions.
@@ -184,6 +185,9 @@ var fields = []Field{
 	{"DeleteTopicsResponse", Restorable, "int64 ms since 1970, or 0", 8},
 	{"DeleteRecordsRequest", Erasures, "JSON of erasing.Query", MaxQueryBytes},
 	{"DeleteRecordsResponse", Erasures, "JSON of erasing.Answer", Unlimited},
+	{"DescribeUserScramCredentialsRequest", Credential, "empty", 0},
+	{"DescribeUserScramCredentialsResponse", Credential, "scram.Credential", MaxPortableBytes},
+	{"AlterUserScramCredentialsRequest", Credential, "scram.Credential", MaxPortableBytes},
 	{"DescribeProducersRequest", OnlyOpen, "empty", 0},
 	{"ListOffsetsRequest", Lookup, "JSON of lookup.Query", MaxQueryBytes},
 	{"ListOffsetsResponse", Lookup, "JSON of lookup.Answer", Unlimited},

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"hash"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -79,6 +80,24 @@ func (m Mechanism) Sum(b []byte) []byte {
 type Credential struct {
 	Salt, StoredKey, ServerKey []byte
 	Iterations                 int
+}
+
+// Encode returns the two keys, followed by the salt.
+func (c Credential) Encode() []byte { return slices.Concat(c.StoredKey, c.ServerKey, c.Salt) }
+
+// DecodeCredential is the inverse of Credential.Encode. It reports false for an unknown mechanism, or too few bytes.
+func (m Mechanism) DecodeCredential(encoded []byte, iterations int) (c Credential, ok bool) {
+	if m != SHA256 && m != SHA512 {
+		return c, false
+	}
+
+	size := m.hash().Size()
+	if len(encoded) < 2*size {
+		return c, false
+	}
+
+	own := slices.Clone(encoded)
+	return Credential{StoredKey: own[:size], ServerKey: own[size : 2*size], Salt: own[2*size:], Iterations: iterations}, true
 }
 
 // Salted returns the salted password, which takes a while by design: about a millisecond for the fewest iterations.

@@ -59,11 +59,35 @@ func (r *Reconciler) findMissing(ctx context.Context, v *clusterView) {
 
 	m.usersUnknown = unknown
 	m.usersDue = time.Now().Add(refusedInterval)
-	if unknown == nil {
-		m.users = append([]string(nil), users...) // nil if empty, as in a stored status
-		m.usersCompared = true
-		m.usersDue = time.Now().Add(usersInterval)
+	if unknown != nil {
+		return
 	}
+
+	m.usersDue = time.Now().Add(usersInterval)
+	if r.Definition.Standby && len(users) > 0 && !slices.Equal(users, m.users) {
+		r.hasNewUsers.Store(true)
+		m.usersDue = time.Time{} // the next poll finds them copied
+	}
+
+	m.users = append([]string(nil), users...) // nil if empty, as in a stored status
+	m.usersCompared = true
+}
+
+func (m *missing) findTopics(v *clusterView) {
+	m.topics = nil
+	var excluded []string
+	for name, t := range v.source.Topics {
+		switch {
+		case v.topics[name] != nil || t.Internal || t.Missing():
+		case v.definition.CopiesTopic(name):
+			m.topics = append(m.topics, name)
+		case v.definition.ExcludesTopic(name):
+			excluded = append(excluded, name)
+		}
+	}
+	slices.Sort(m.topics)
+	slices.Sort(excluded)
+	m.excluded = mirrors.NewExcluded(excluded)
 }
 
 // notes says what to do about missing users.

@@ -74,12 +74,14 @@ type Reconciler struct {
 	wayBack atomic.Pointer[setup.WayBack]
 	// cutReport is nil until a standby's reconciler has tried to take a cut.
 	cutReport atomic.Pointer[cutReport]
+	// hasNewUsers asks for a copy of the settings before it is due.
+	hasNewUsers atomic.Bool
 	// notStandby says why a mirror of a Klamm cluster has not become a standby, or is nil.
 	notStandby atomic.Pointer[failure.Error]
 	// failoverWaiting is what each topic has waited for in the latest attempt at a failover.
 	failoverWaiting atomic.Pointer[map[string]string]
 	erasures        []*erasureFollower // of the source, and of the home
-	copyingCluster  chan struct{}      // full during syncCluster, which reads and writes the list of created ACLs
+	copyingCluster  chan struct{}      // full during syncCluster, which reads and writes the lists of copied ACLs and users
 
 	// The rest belongs to the goroutine that polls.
 	mover         *offsets.Mover

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/foundation/backoff"
@@ -26,6 +27,9 @@ func (r *Reconciler) runSettings(ctx context.Context) {
 		reversed := func(t *mirrors.Topic) bool { return t.Reversed }
 		hasWayBack := len(where(topics, reversed))+len(where(known, reversed)) > 0
 		outdated := (notes != nil && len(*notes) > 0 || hasWayBack) && !maps.Equal(topics, known)
+		if r.hasNewUsers.Swap(false) {
+			due = time.Time{}
+		}
 		if paused || time.Now().Before(due) && !outdated {
 			continue
 		}
@@ -42,7 +46,7 @@ func (r *Reconciler) runSettings(ctx context.Context) {
 }
 
 // syncCluster copies ACLs, quotas, schemas and the settings of groups. It leaves them alone once every topic has moved, because
-// whoever then tidies up the source does not mean this cluster. A standby copies them in its present direction.
+// whoever then tidies up the source does not mean this cluster. A standby copies them and the users in its present direction.
 func (r *Reconciler) syncCluster(ctx context.Context, v *clusterView) []mirrors.Note {
 	reversed, flows := direction(v.topics)
 	if !flows || reversed && !r.Definition.Standby {
@@ -71,7 +75,25 @@ func (r *Reconciler) syncCluster(ctx context.Context, v *clusterView) []mirrors.
 			return []statelog.Record{m.PutACLs(&mirrors.ACLs{Created: entries})}
 		})
 	}
-	return append(notes, v.link(reversed, true).SyncCluster(ctx, r.Definition, registries, r.createdACLs(), remember)...)
+	link := v.link(reversed, true)
+	notes = append(notes, link.SyncCluster(ctx, r.Definition, registries, r.createdACLs(), remember)...)
+
+	// Users come after the ACLs that restrict them.
+	if r.Definition.Standby {
+		notes = append(notes, r.syncUsers(ctx, link)...)
+	}
+	return notes
+}
+
+func (r *Reconciler) syncUsers(ctx context.Context, link setup.Link) []mirrors.Note {
+	var copied []mirrors.Credential
+	r.Handle.View(func(m *mirrors.Stored) { copied = client.Deref(m.Users).Copied })
+
+	return link.SyncUsers(ctx, copied, func(list []mirrors.Credential) error {
+		return r.Handle.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
+			return []statelog.Record{m.PutUsers(&mirrors.Users{Copied: list})}
+		})
+	})
 }
 
 // compareWayBack says what the source lacks, if clients are to return there or have just done so.

@@ -115,8 +115,8 @@ func (c *clusters) noteRefusedACLs(refused []reconcile.Result) {
 	c.fail(reconcile.KindACL, refused[0].Name, f)
 }
 
-func setOf(entries []acl.Entry) map[acl.Entry]bool {
-	set := make(map[acl.Entry]bool, len(entries))
+func setOf[T comparable](entries []T) map[T]bool {
+	set := make(map[T]bool, len(entries))
 	for _, e := range entries {
 		set[e] = true
 	}

@@ -220,9 +220,12 @@ func (c *check) leftBehind(ctx context.Context) {
 	want := from.For(to)
 
 	for _, change := range reconcile.Compare(reconcile.Settings{Brokers: want.Brokers, Users: want.Users}, to, nil) {
+		if change.Kind == reconcile.KindUser && c.definition.Standby { // it copies them, or its verdict names them
+			continue
+		}
 		if change.Kind == reconcile.KindUser {
 			c.inform(change.Kind, change.Name, "klamm user add "+humanize.Quote(change.Name)+", or klamm config users for all",
-				"no request reveals a password, so this user cannot log in to %s", destination)
+				"only a standby copies passwords, so this user cannot log in to %s", destination)
 			continue
 		}
 		c.inform(change.Kind, change.Name, "klamm cluster config --set KEY=VALUE in the destination",

@@ -415,7 +415,7 @@ func TestADryRunSaysWhatIsCopiedAndChangesNothing(t *testing.T) {
 	plan := link(from, to).Check(t.Context(), define(t, "topics.include=orders,used,typo"), Registries{})
 	expect(t, fmt.Sprint(plan.Items),
 		"[{topic orders 2 partitions; retention.ms=5000} {group billing } {acl User:alice may read topic:orders }]")
-	expectNotes(t, plan.Notes, "typo: topics.include names it", "!has had records", "alice: no request reveals a password")
+	expectNotes(t, plan.Notes, "typo: topics.include names it", "!has had records", "alice: only a standby copies passwords")
 	expect(t, plan.Refusal, nil)
 	expect(t, fmt.Sprint(to.read().Settings), before)
 
