@@ -75,6 +75,9 @@ func (api *partitionAPIs) listOffsets(ctx context.Context, c *rpc.Call, q *wire.
 	defer cancel()
 	a := &wire.ListOffsetsResponse{}
 
+	digests := digester{api: api, call: c}
+	defer digests.charge(r)
+
 	total := 0
 	for i := range q.Topics {
 		total += len(q.Topics[i].Partitions)
@@ -110,6 +113,8 @@ func (api *partitionAPIs) listOffsets(ctx context.Context, c *rpc.Call, q *wire.
 				d.ErrorCode, _ = api.failure(err)
 				d.ErrorCode = olderStorageError(d.ErrorCode, c.Header.Version, 3)
 				d.Offset, d.Timestamp, d.LeaderEpoch = -1, -1, -1
+			} else {
+				d.Tags = digests.answer(t.Name, p)
 			}
 			r.Partitions = append(r.Partitions, d)
 		}

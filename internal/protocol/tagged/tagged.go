@@ -84,6 +84,7 @@ const (
 	Erasures      = 0x6b95 // a query about erasures, instead of deleting records
 	Incarnation   = 0x6b7a // the cluster's latest restore, failover and truncation; no request has to ask for it
 	Lookup        = 0x6b90 // a search for the records of some keys, instead of offsets
+	Digest        = 0x6b64 // the digest of the batch at an offset, which a standby compares with its copy's
 	Credential    = 0x6b6b // the salted keys of a password, which a standby reads and sets
 )
 
@@ -191,6 +192,8 @@ var fields = []Field{
 	{"DescribeProducersRequest", OnlyOpen, "empty", 0},
 	{"ListOffsetsRequest", Lookup, "JSON of lookup.Query", MaxQueryBytes},
 	{"ListOffsetsResponse", Lookup, "JSON of lookup.Answer", Unlimited},
+	{"ListOffsetsRequest", Digest, "int64", 8},
+	{"ListOffsetsResponse", Digest, "mirroring.Digest", 16},
 	{"ListGroupsRequest", StuckGroups, "empty", 0},
 	{"ListGroupsResponse", StuckGroups, "JSON of stuck.Report", Unlimited},
 	{"DescribeGroupsRequest", GroupHistory, "empty", 0},

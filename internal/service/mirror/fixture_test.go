@@ -50,6 +50,7 @@ type cluster struct {
 	f        *fixture
 	cl       *client.Client
 	producer *kgo.Client
+	sent     atomic.Int64 // the bytes of its responses to the service
 }
 
 func inBubble(t *testing.T, oldNodes int, test func(*testing.T, *fixture), config ...string) {

@@ -49,6 +49,12 @@ type heldConn struct {
 	to *cluster
 }
 
+func (c heldConn) Read(response []byte) (int, error) {
+	n, err := c.Conn.Read(response)
+	c.to.sent.Add(int64(n))
+	return n, err
+}
+
 func (c heldConn) Write(request []byte) (int, error) {
 	h := c.to.f.held.Load()
 	if h != nil && h.to == c.to && kmsg.Key(binary.BigEndian.Uint16(request[4:])) == h.key && bytes.Contains(request, h.part) {

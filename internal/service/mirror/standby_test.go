@@ -312,3 +312,24 @@ func TestAStandbyNeedsAKlammSource(t *testing.T) {
 		}
 	})
 }
+
+func TestTheWayBackFetchesNothingFromPartitionsThatAgree(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		const partitions, batchBytes = 20, 100 << 10
+		f.old.CreateTopic(t, "wide", partitions, 1)
+		for partition := range int32(partitions) {
+			f.old.mustWrite("wide", partition, "k="+noise(batchBytes))
+		}
+		f.billedStandby()
+		f.take(mirrors.Failover)
+		f.new.mustWrite("wide", 0, "new=1")
+
+		before := f.old.sent.Load()
+		f.take(mirrors.Reverse)
+		f.caughtUp()
+		if sent := f.old.sent.Load() - before; sent > partitions*batchBytes/2 {
+			t.Errorf("the old primary has sent %d bytes", sent)
+		}
+		f.same("wide", partitions)
+	})
+}

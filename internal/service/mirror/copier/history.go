@@ -83,6 +83,35 @@ func (l *locator) checkEpochs(ctx context.Context, starts layout.Answers[int64])
 	}
 }
 
+// matchDigests spares the partitions checkTail whose last batch is the same on both sides. That fetches a whole batch of each,
+// which for thousands of partitions is far more than a standby has to copy after a restart, or on the way back.
+func (l *locator) matchDigests(ctx context.Context) {
+	if !l.Standby { // other brokers have no digests
+		return
+	}
+
+	unchecked := slices.DeleteFunc(l.pending(), func(p *partition) bool { return p.end == p.appended || p.end <= p.start })
+	for some := range slices.Chunk(unchecked, digestsPerStep) {
+		last := map[mirrors.PartitionID]int64{}
+		for _, p := range some {
+			last[p.id] = p.end - 1
+		}
+
+		copies, originals := l.copies.Digests(ctx, last), l.originals.Digests(ctx, last)
+		matched := 0
+		for _, p := range some {
+			if copies[p.id].Err == nil && originals[p.id].Err == nil && copies[p.id].Value == originals[p.id].Value {
+				p.appended = p.end
+				matched++
+			}
+		}
+
+		if matched == 0 { // a cluster is too old, or does not answer
+			return
+		}
+	}
+}
+
 // checkTail checks a copy whose end this instance has not written. Epochs cannot show that an instance has appended what it had
 // fetched before an election, nor that somebody else has written to the copy, nor that a topic without an id was created again.
 func (c *Copier) checkTail(ctx context.Context, p *partition, originalStart int64) error {

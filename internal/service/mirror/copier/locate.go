@@ -19,6 +19,8 @@ import (
 const (
 	// tailChecks is how many partitions compare their last records at a time.
 	tailChecks = 8
+	// digestsPerStep is how many compare their digests at a time. A leader reads only so much for one request.
+	digestsPerStep = 192
 	// shortTime is how long an original may end before its copy. A replaced leader learns of its successor sooner.
 	shortTime = 30 * time.Second
 )
@@ -76,6 +78,7 @@ func (c *Copier) locate(ctx context.Context, partitions []*partition, ready func
 	starts := l.checkBounds(ctx)
 	l.checkEpochs(ctx, starts)
 	l.findCutOff(ctx, starts)
+	l.matchDigests(ctx)
 
 	var mu sync.Mutex
 	var checking sync.WaitGroup

@@ -29,19 +29,7 @@ var (
 // Offsets returns a bound of some partitions.
 func (l *Layout) Offsets(ctx context.Context, ids []mirrors.PartitionID, bound Bound) Answers[int64] {
 	return Ask(ctx, l, ids, func(ctx context.Context, leader *kgo.Broker, partitions map[string][]int32) (Answers[int64], error) {
-		request := kmsg.NewPtrListOffsetsRequest()
-		request.IsolationLevel = bound.isolation
-		for name, indexes := range partitions {
-			topic := kmsg.ListOffsetsRequestTopic{Topic: name}
-			for _, index := range indexes {
-				p := kmsg.NewListOffsetsRequestTopicPartition()
-				p.Partition, p.Timestamp, p.CurrentLeaderEpoch = index, bound.timestamp, l.Topics[name].Leaders[index].Epoch
-				topic.Partitions = append(topic.Partitions, p)
-			}
-			request.Topics = append(request.Topics, topic)
-		}
-
-		response, err := request.RequestWith(ctx, leader)
+		response, err := l.offsetsRequest(partitions, bound).RequestWith(ctx, leader)
 		if err != nil {
 			return nil, err
 		}
@@ -57,6 +45,21 @@ func (l *Layout) Offsets(ctx context.Context, ids []mirrors.PartitionID, bound B
 		}
 		return answers, nil
 	})
+}
+
+func (l *Layout) offsetsRequest(partitions map[string][]int32, bound Bound) *kmsg.ListOffsetsRequest {
+	request := kmsg.NewPtrListOffsetsRequest()
+	request.IsolationLevel = bound.isolation
+	for name, indexes := range partitions {
+		topic := kmsg.ListOffsetsRequestTopic{Topic: name}
+		for _, index := range indexes {
+			p := kmsg.NewListOffsetsRequestTopicPartition()
+			p.Partition, p.Timestamp, p.CurrentLeaderEpoch = index, bound.timestamp, l.Topics[name].Leaders[index].Epoch
+			topic.Partitions = append(topic.Partitions, p)
+		}
+		request.Topics = append(request.Topics, topic)
+	}
+	return request
 }
 
 // EpochEnds returns where a leader epoch ends in each partition, or -1 if the leader does not know the epoch.

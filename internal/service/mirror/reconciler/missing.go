@@ -27,20 +27,9 @@ type missing struct {
 // findMissing finds the topics that have no copy, and the users that cannot log in where the copies are.
 func (r *Reconciler) findMissing(ctx context.Context, v *clusterView) {
 	m := &r.missing
-	m.topics = nil
-	var excluded []string
-	for name, t := range v.source.Topics {
-		switch {
-		case v.topics[name] != nil || t.Internal || t.Missing():
-		case r.Definition.CopiesTopic(name):
-			m.topics = append(m.topics, name)
-		case r.Definition.ExcludesTopic(name):
-			excluded = append(excluded, name)
-		}
+	if v.listsSource {
+		m.findTopics(v)
 	}
-	slices.Sort(m.topics)
-	slices.Sort(excluded)
-	m.excluded = mirrors.NewExcluded(excluded)
 
 	flowing := where(v.topics, (*mirrors.Topic).Flows)
 	if len(v.topics) > 0 && len(flowing) == 0 {

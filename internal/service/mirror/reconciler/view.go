@@ -25,6 +25,8 @@ type clusterView struct {
 	topics       map[string]*mirrors.Topic
 	paused       bool
 	source, home *layout.Layout
+	// listsSource says that source has all topics, and not only the mirrored ones.
+	listsSource bool
 
 	// ends are the high watermarks of the originals at a time.
 	ends layout.Answers[int64]
@@ -51,7 +53,15 @@ func (r *Reconciler) describe(ctx context.Context) (v *clusterView, err error) {
 	}
 	names := slices.Collect(maps.Keys(v.topics))
 
-	if v.source, err = layout.All(ctx, source); err != nil {
+	// A standby looks for new topics only where its clients are. The old primary also has the side topics, which may be wide.
+	reversed, flows := direction(v.topics)
+	v.listsSource = !r.Definition.Standby || flows && !reversed
+	if v.listsSource {
+		v.source, err = layout.All(ctx, source)
+	} else {
+		v.source, err = layout.Of(ctx, source, names)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("cannot describe the source: %w", err)
 	}
 	if v.source.Cluster != r.SourceCluster {
@@ -150,12 +160,19 @@ func (v *clusterView) offsets(ctx context.Context, ids []mirrors.PartitionID, of
 
 func (v *clusterView) readEnds(ctx context.Context) {
 	v.at = time.Now()
+	v.copied, v.decided = layout.Answers[int64]{}, layout.Answers[int64]{}
 	v.ends = v.offsets(ctx, v.partitions(slices.Collect(maps.Keys(v.topics))...), false, layout.End)
 }
 
+// readCopies reads how far the partitions are copied. A second call asks only about those that had not reached the view's ends.
 func (v *clusterView) readCopies(ctx context.Context) {
-	ids := v.partitions(where(v.topics, (*mirrors.Topic).Flows)...)
-	v.copied, v.decided = v.offsets(ctx, ids, true, layout.End), v.offsets(ctx, ids, true, layout.Stable)
+	ids := slices.DeleteFunc(v.partitions(where(v.topics, (*mirrors.Topic).Flows)...), func(id mirrors.PartitionID) bool {
+		end := value(v.ends, id)
+		return end >= 0 && min(value(v.copied, id), value(v.decided, id)) >= end
+	})
+
+	maps.Copy(v.copied, v.offsets(ctx, ids, true, layout.End))
+	maps.Copy(v.decided, v.offsets(ctx, ids, true, layout.Stable))
 
 	rewritten := slices.DeleteFunc(ids, func(id mirrors.PartitionID) bool { return v.topics[id.Topic].Producer == nil })
 	if len(rewritten) == 0 {

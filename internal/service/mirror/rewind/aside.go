@@ -1,11 +1,13 @@
 package rewind
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -29,6 +31,10 @@ const (
 	sideWriter = mirroring.ImportPrefix + "set-aside"
 	// creationPause is the time between two questions whether new side topics have leaders.
 	creationPause = 100 * time.Millisecond
+	// pausePerPartition is added to that, because each question names all partitions.
+	pausePerPartition = 100 * time.Microsecond
+	// bytesPerAppend is how much is gathered for one append to the side topics.
+	bytesPerAppend = 4 << 20
 )
 
 // SetAside copies the records of some partitions from some offsets on into side topics, where they keep their partitions and
@@ -63,19 +69,12 @@ func (t Topics) SetAside(ctx context.Context, sides map[string]string, from, ope
 		return err
 	}
 
-	var copying errgroup.Group
-	copying.SetLimit(parallelRequests)
 	for _, tail := range tails {
-		side := mirrors.PartitionID{Topic: sides[tail.id.Topic], Index: tail.id.Index}
-		copying.Go(func() error {
-			if err := t.copyTail(ctx, tail, incomplete, side, ends[side]); err != nil {
-				return fmt.Errorf("cannot set the records of %s aside: %w", tail.id, err)
-			}
-			return nil
-		})
+		tail.side = mirrors.PartitionID{Topic: sides[tail.id.Topic], Index: tail.id.Index}
+		tail.copied = ends[tail.side]
 	}
-	if err := copying.Wait(); err != nil {
-		return err
+	if err := t.copyTails(ctx, tails, incomplete); err != nil {
+		return fmt.Errorf("cannot set the records aside: %w", err)
 	}
 
 	return t.completeSideTopics(ctx, slices.Sorted(maps.Keys(incomplete.Topics)))
@@ -151,9 +150,10 @@ func (t Topics) createSideTopic(ctx context.Context, side string, partitions int
 
 // awaitSideTopics returns the new side topics that are incomplete, with their ends, once their leaders answer.
 func (t Topics) awaitSideTopics(ctx context.Context, names []string) (incomplete *layout.Layout, ends Offsets, err error) {
+	pause := creationPause + time.Duration(len(t.all()))*pausePerPartition
 	for began := time.Now(); ; {
 		incomplete, ends, err = t.describeSideTopics(ctx, names)
-		if err == nil || time.Since(began) > layout.Timeout || !backoff.Sleep(ctx, creationPause) {
+		if err == nil || time.Since(began) > layout.Timeout || !backoff.Sleep(ctx, pause) {
 			return incomplete, ends, err
 		}
 	}
@@ -192,9 +192,15 @@ func (t Topics) describeSideTopics(ctx context.Context, names []string) (incompl
 type tail struct {
 	id         mirrors.PartitionID
 	first, end int64
+	// side is the partition of the side topic, which ends at copied.
+	side   mirrors.PartitionID
+	copied int64
 }
 
-func (t Topics) tails(ctx context.Context, ids []mirrors.PartitionID, from, open Offsets) (tails []tail, err error) {
+func (t *tail) next() int64      { return max(t.copied, t.first) }
+func (t *tail) isComplete() bool { return t.next() >= t.end }
+
+func (t Topics) tails(ctx context.Context, ids []mirrors.PartitionID, from, open Offsets) (tails []*tail, err error) {
 	ends, err := offsetsOf(ctx, t.Layout, ids, layout.End)
 	if err != nil {
 		return nil, err
@@ -210,27 +216,66 @@ func (t Topics) tails(ctx context.Context, ids []mirrors.PartitionID, from, open
 		if begins, ok := open[id]; ok {
 			first = min(first, max(begins, starts[id]))
 		}
-		tails = append(tails, tail{id: id, first: first, end: ends[id]})
+		tails = append(tails, &tail{id: id, first: first, end: ends[id]})
 	}
 	return tails, nil
 }
 
-// copyTail appends what the partition of a side topic lacks, which ends at copied.
-func (t Topics) copyTail(ctx context.Context, tail tail, sides *layout.Layout, side mirrors.PartitionID, copied int64) error {
-	for max(copied, tail.first) < tail.end {
-		fetched, err := t.Fetch(ctx, tail.id, max(copied, tail.first))
+// copyTails appends what the side topics lack. Each append waits for the disks of all replicas, so many partitions share one.
+func (t Topics) copyTails(ctx context.Context, tails []*tail, sides *layout.Layout) error {
+	for {
+		tails = slices.DeleteFunc(tails, (*tail).isComplete)
+		if len(tails) == 0 {
+			return nil
+		}
+
+		appends, err := t.gather(ctx, tails)
 		if err != nil {
 			return err
 		}
-
-		a := layout.Append{Append: mirroring.Append{Mirror: sideWriter, End: copied, Start: tail.first}}
-		a.Batches = slices.Concat(fetched.Batches...)
-		if err := sides.Append(ctx, map[mirrors.PartitionID]layout.Append{side: a}).FirstError(); err != nil {
+		if err := sides.Append(ctx, appends).FirstError(); err != nil {
 			return err
 		}
-		copied = fetched.Batches[len(fetched.Batches)-1].NextOffset()
 	}
-	return nil
+}
+
+// gather fetches the next batches of the first tails, until it has enough for an append. It moves these tails past them.
+func (t Topics) gather(ctx context.Context, tails []*tail) (map[mirrors.PartitionID]layout.Append, error) {
+	var mu sync.Mutex // guards appends and size
+	appends, size := map[mirrors.PartitionID]layout.Append{}, 0
+	isFull := func() bool {
+		mu.Lock()
+		defer mu.Unlock()
+		return size >= bytesPerAppend
+	}
+
+	var fetching errgroup.Group
+	fetching.SetLimit(parallelRequests)
+	for _, tail := range tails {
+		if isFull() || ctx.Err() != nil {
+			break
+		}
+
+		fetching.Go(func() error {
+			fetched, err := t.Fetch(ctx, tail.id, tail.next())
+			if err != nil {
+				return fmt.Errorf("%s: %w", tail.id, err)
+			}
+
+			a := layout.Append{Append: mirroring.Append{Mirror: sideWriter, End: tail.copied, Start: tail.first}}
+			a.Batches = slices.Concat(fetched.Batches...)
+			tail.copied = fetched.Batches[len(fetched.Batches)-1].NextOffset()
+
+			mu.Lock()
+			defer mu.Unlock()
+			appends[tail.side] = a
+			size += len(a.Batches)
+			return nil
+		})
+	}
+
+	err := cmp.Or(fetching.Wait(), ctx.Err())
+	return appends, err
 }
 
 func (t Topics) completeSideTopics(ctx context.Context, names []string) error {
