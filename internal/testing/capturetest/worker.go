@@ -8,11 +8,13 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/testing/outage"
 )
 
 // Server is what a Worker needs to know about a database server.
@@ -121,6 +123,41 @@ func (w *Worker) Set(pairs ...string) {
 	for _, pair := range pairs {
 		key, value, _ := strings.Cut(pair, "=")
 		w.Properties[key] = value
+	}
+}
+
+// Through makes later tasks connect through a relay.
+func (w *Worker) Through(login outage.Login) {
+	host, port, _ := net.SplitHostPort(login.Address)
+	w.Set("database.hostname="+host, "database.port="+port, "database.password="+login.Password(w.Properties["database.password"]),
+		fmt.Sprint("klamm.silence.timeout.ms=", login.Timeout.Milliseconds()))
+}
+
+// Outage polls until the task reports an outage, closes it, and returns the error. The task must write nothing until then.
+func (w *Worker) Outage() error {
+	w.Helper()
+	for {
+		records, err := w.Task.Poll(w.Ctx)
+		if task, ok := w.Task.(connect.Acknowledger); ok && len(records) > 0 {
+			err = task.Acknowledge(w.Ctx)
+		}
+		for _, r := range records {
+			if r.Topic != "" {
+				w.Fatalf("got a record for %s, want an outage", r.Topic)
+			}
+			if r.SourceOffset != nil {
+				w.commit(r.SourcePartition, r.SourceOffset)
+			}
+		}
+		if err == nil {
+			continue
+		}
+
+		if !connect.IsRetriable(err) || w.Ctx.Err() != nil {
+			w.Fatalf("got %v, want an outage", err)
+		}
+		w.Crash()
+		return err
 	}
 }
 

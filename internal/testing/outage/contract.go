@@ -14,6 +14,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,6 +22,9 @@ import (
 
 // maxAnswers is how many answers of one step get a fault in turn.
 const maxAnswers = 40
+
+// ShortTimeout is [Login.Timeout] in the cases that wait for it in real time.
+const ShortTimeout = 500 * time.Millisecond
 
 // Subject is a kind of client.
 type Subject struct {
@@ -34,6 +38,8 @@ type Subject struct {
 	Virtual bool
 	// Limit is the longest that one step may take. 0 means an hour of virtual time, or a minute of real time.
 	Limit time.Duration
+	// Concurrent runs the cases side by side, so that their timeouts pass together.
+	Concurrent bool
 	// HTTP adds the cases for Retry-After. The client must speak plain HTTP/1.1, one request at a time.
 	HTTP bool
 	// Anonymous leaves out the wrong password, for a client that has no login.
@@ -58,6 +64,16 @@ type Login struct {
 	Address string
 	// WrongPassword asks for credentials that the server refuses.
 	WrongPassword bool
+	// Timeout is the limit for silence to give a client that runs in real time. It is short only in the cases with silence.
+	Timeout time.Duration
+}
+
+// Password returns the password to use, given the right one.
+func (l Login) Password(right string) string {
+	if l.WrongPassword {
+		return "wrong"
+	}
+	return right
 }
 
 // Client is what the contract drives.
@@ -71,22 +87,35 @@ type Client struct {
 
 // Run tests a subject, with a subtest for each case.
 func Run(t *testing.T, s Subject) {
+	// With t.Parallel, only as many cases would wait at a time as there are processors.
+	var running sync.WaitGroup
+	defer running.Wait()
+
 	run := func(name string, login Login, test func(*trial)) {
-		t.Run(name, func(t *testing.T) {
+		login.Timeout = cmp.Or(login.Timeout, time.Hour)
+		subtest := func(t *testing.T) {
 			if s.Virtual {
 				synctest.Test(t, func(t *testing.T) { test(newTrial(t, s, InMemory(), login)) })
 			} else {
 				test(newTrial(t, s, new(Network), login))
 			}
-		})
+		}
+
+		if s.Concurrent {
+			running.Go(func() { t.Run(name, subtest) })
+		} else {
+			t.Run(name, subtest)
+		}
 	}
 
+	impatient := Login{Timeout: ShortTimeout}
 	run("reset", Login{}, func(c *trial) { c.survives(Fault{Reset: true}) })
 	run("reset midway", Login{}, func(c *trial) { c.survives(Fault{Reset: true, Midway: true}) })
-	run("silence", Login{}, func(c *trial) { c.survives(Fault{}) })
-	run("silence midway", Login{}, func(c *trial) { c.survives(Fault{Midway: true}) })
+	run("reset while connecting", Login{}, (*trial).reconnects)
+	run("silence", impatient, func(c *trial) { c.survives(Fault{}) })
+	run("silence midway", impatient, func(c *trial) { c.survives(Fault{Midway: true}) })
 	run("lasting resets", Login{}, func(c *trial) { c.reports(Fault{Reset: true, Lasting: true}) })
-	run("lasting silence", Login{}, func(c *trial) { c.reports(Fault{Lasting: true}) })
+	run("lasting silence", impatient, func(c *trial) { c.reports(Fault{Lasting: true}) })
 	run("failover", Login{}, (*trial).followsFailover)
 
 	if s.HTTP {
@@ -149,6 +178,20 @@ func (c *trial) survives(fault Fault) {
 	c.finish()
 }
 
+// reconnects breaks the open connections, and then each answer of the next step in turn, including those of the handshake.
+func (c *trial) reconnects() {
+	c.copyNext()
+
+	for skip, struck := 0, true; struck && skip < maxAnswers; skip++ {
+		c.relay.Break()
+		c.relay.Inject(Fault{Reset: true, Skip: skip})
+		c.copyNext()
+		struck = c.relay.Heal()
+	}
+
+	c.finish()
+}
+
 // reports checks that a lasting fault is an outage, both on an open connection and on a new one.
 func (c *trial) reports(fault Fault) {
 	c.copyNext()
@@ -166,7 +209,7 @@ func (c *trial) reports(fault Fault) {
 
 func (c *trial) followsFailover() {
 	if c.site.Failover == nil {
-		c.t.Skip("the system has no demoted servers")
+		return
 	}
 
 	c.copyNext()

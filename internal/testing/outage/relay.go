@@ -34,6 +34,7 @@ type Relay struct {
 
 	mu       sync.Mutex // guards the fields below
 	server   string
+	links    map[*link]bool
 	fault    *Fault
 	struck   bool      // by the last fault or throttle
 	throttle int       // the status for the next request, or 0
@@ -46,7 +47,7 @@ type Relay struct {
 func NewRelay(t testing.TB, network *Network, server string) *Relay {
 	t.Helper()
 	l := network.Listen(t)
-	r := &Relay{network: network, address: l.Addr().String(), server: server}
+	r := &Relay{network: network, address: l.Addr().String(), server: server, links: map[*link]bool{}}
 
 	// The test's own context ends before the clients are closed, and they may still have something to say.
 	ctx, cancel := context.WithCancel(context.Background())
@@ -76,6 +77,15 @@ func (r *Relay) Inject(f Fault) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.fault, r.struck = &f, false
+}
+
+// Break resets the open connections.
+func (r *Relay) Break() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for l := range r.links {
+		reset(l.client)
+	}
 }
 
 // Throttle answers the next request of plain HTTP with a status and the header Retry-After, instead of forwarding it.
@@ -128,6 +138,10 @@ func (r *Relay) connect(ctx context.Context, client net.Conn) {
 	}
 
 	l := &link{client: client, server: server}
+	r.mu.Lock()
+	r.links[l] = true
+	r.mu.Unlock()
+
 	var answers sync.WaitGroup
 	answers.Go(func() { r.forwardAnswers(l) })
 	r.forwardRequests(l)
@@ -135,6 +149,10 @@ func (r *Relay) connect(ctx context.Context, client net.Conn) {
 	// The server learns even of a silent client's end, as it would from a timeout of its own, and releases its locks.
 	_ = server.Close()
 	answers.Wait()
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.links, l)
 }
 
 func (r *Relay) forwardRequests(l *link) {
