@@ -301,10 +301,10 @@ func (s *sink) put(polled []*kgo.Record, batch []connect.Record, skipped []rejec
 	s.polled, s.rejected = polled, nil
 	defer func() { s.polled, s.rejected = nil, nil }()
 	if len(batch) > 0 {
-		err := s.retry(s.stop, func() error {
+		err := s.retry(s.stop, s.watch(func() error {
 			s.rejected = nil
 			return s.task.Put(s.work, batch)
-		})
+		}))
 		if err != nil {
 			return err
 		}
@@ -354,7 +354,7 @@ func (s *sink) flush() error {
 	if !buffers {
 		return nil
 	}
-	return s.retry(s.stop, func() error {
+	return s.retry(s.stop, s.watch(func() error {
 		stored, err := flusher.Flush(s.work, maps.Clone(s.handled))
 		if err != nil {
 			return err
@@ -365,7 +365,7 @@ func (s *sink) flush() error {
 			}
 		}
 		return nil
-	})
+	}))
 }
 
 // commit returns only errors that the next commit would have too.
@@ -448,7 +448,7 @@ func (s *sink) askStarts(added []connect.TopicPartition) error {
 	if !ok || len(added) == 0 {
 		return nil
 	}
-	return s.retry(s.stop, func() error {
+	return s.retry(s.stop, s.watch(func() error {
 		starts, err := owner.Assign(s.work, added)
 		for _, p := range added {
 			if start, ok := starts[p]; ok && err == nil && start >= 0 {
@@ -456,7 +456,7 @@ func (s *sink) askStarts(added []connect.TopicPartition) error {
 			}
 		}
 		return err
-	})
+	}))
 }
 
 // revoke commits what the target has, unless cl is nil because the partitions are lost already. After a failure, that is what

@@ -1,0 +1,43 @@
+package task
+
+import (
+	"errors"
+	"time"
+)
+
+// stallTimeout is how long a call of a sink may take before the task's status shows it.
+const stallTimeout = time.Minute
+
+var errStalled = errors.New("the target has not answered for over a minute; it may be overloaded, or wait for a lock")
+
+// watch returns a function like f, for retry. If its first call takes long, the status shows an outage until it returns;
+// during later calls, the status has the last error anyway. The call is not interrupted, because it may well succeed, and a
+// new one would have to wait again.
+func (t *Task) watch(f func() error) func() error {
+	called := false
+
+	return func() (err error) {
+		if called {
+			return f()
+		}
+		called = true
+
+		reported := make(chan struct{})
+		timer := time.AfterFunc(stallTimeout, func() {
+			t.Observer.Waiting(errStalled)
+			close(reported)
+		})
+
+		defer func() {
+			if timer.Stop() {
+				return
+			}
+
+			<-reported // or the report could overwrite what follows it
+			if err == nil {
+				t.Observer.Resumed()
+			}
+		}()
+		return f()
+	}
+}
