@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -87,11 +88,11 @@ func dial(ctx context.Context, env connect.Env, prepare func(*connection) error)
 	}
 	c := &connection{socket: socket}
 	defer c.abortAfter(ctx)()
-	login := &amqp.PlainAuth{Username: config.String("rabbitmq.username"), Password: config.String("rabbitmq.password")}
+	credentials := amqp.PlainAuth{Username: config.String("rabbitmq.username"), Password: config.String("rabbitmq.password")}
 	properties := amqp.NewConnectionProperties()
 	properties.SetClientConnectionName(fmt.Sprintf("klamm-%s-%d", env.Name, env.Task))
 	c.conn, err = amqp.Open(socket, amqp.Config{
-		SASL:       []amqp.Authentication{login},
+		SASL:       []amqp.Authentication{&login{credentials, properties}},
 		Vhost:      config.String("rabbitmq.virtual.host"),
 		Heartbeat:  time.Duration(config.Int("rabbitmq.requested.heartbeat.seconds")) * time.Second,
 		Locale:     "en_US",
@@ -102,7 +103,9 @@ func dial(ctx context.Context, env connect.Env, prepare func(*connection) error)
 	}
 	if err != nil {
 		_ = socket.Close()
-		// The library blames the login for any handshake that is cut off.
+		if errors.Is(err, amqp.ErrCredentials) || errors.Is(err, amqp.ErrVhost) { // the library's guesses without an answer
+			err = errors.New("the connection ended during the handshake")
+		}
 		return nil, serverError("connect to RabbitMQ", cmp.Or(ctx.Err(), err))
 	}
 	c.closed = c.NotifyClose(make(chan *amqp.Error, 1))
@@ -170,7 +173,9 @@ func serverError(action string, err error) error {
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
 		return err
 	}
-	if e, ok := errors.AsType[*amqp.Error](err); ok && (e.Code == amqp.AccessRefused || e.Code == amqp.NotAllowed) {
+
+	e, ok := errors.AsType[*amqp.Error](err)
+	if ok && (e.Code == amqp.AccessRefused || e.Code == amqp.NotAllowed && !strings.Contains(e.Reason, "connection limit")) {
 		return err
 	}
 	return connect.Retriable(err)

@@ -24,9 +24,11 @@ type method [2]uint16
 // server is a fake with one quorum queue. The first time that it gets one of the bodies "return", "nack" or
 // "hang up", it does that.
 type server struct {
-	address []string // the lines of the configuration
+	address  []string // the lines of the configuration
+	hostPort string
 
 	mu         sync.Mutex
+	current    *client // the latest connection
 	queue      []string
 	seen       map[string]bool
 	deliveries map[string]int // by body
@@ -53,6 +55,7 @@ func newServer(t testing.TB, queued ...string) *server {
 	}
 	host, port, _ := net.SplitHostPort(listener.Addr().String())
 	s := &server{address: []string{"rabbitmq.host=" + host, "rabbitmq.port=" + port}, queue: queued, seen: map[string]bool{}}
+	s.hostPort = listener.Addr().String()
 	s.deliveries = map[string]int{}
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -65,6 +68,15 @@ func newServer(t testing.TB, queued ...string) *server {
 		wg.Wait()
 	})
 	return s
+}
+
+func (s *server) enqueue(body string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.queue = append(s.queue, body)
+	if s.current != nil {
+		s.current.deliver()
+	}
 }
 
 func (s *server) messages() []string {
@@ -97,6 +109,7 @@ func (c *client) serve() {
 			return
 		}
 		c.mu.Lock()
+		c.current = c
 		switch c.channel, payload = head.Channel, payload[:head.Size]; head.Type {
 		case methodFrame:
 			c.answer(method{binary.BigEndian.Uint16(payload), binary.BigEndian.Uint16(payload[2:])}, payload[4:])
@@ -113,6 +126,10 @@ func (c *client) answer(m method, args []byte) {
 	ok := method{m[0], m[1] + 1}
 	switch m {
 	case method{10, 11}: // connection.start-ok
+		if strings.Contains(string(args), "wrong") {
+			c.refuseLogin(string(args))
+			return
+		}
 		c.call(method{10, 30}, uint16(0), uint32(4096), uint16(0))
 	case method{10, 40}: // connection.open
 		c.call(ok, "")
@@ -148,6 +165,15 @@ func (c *client) answer(m method, args []byte) {
 	case method{60, 120}: // basic.nack
 		body := c.remove(binary.BigEndian.Uint64(args))
 		c.queue = slices.Insert(c.queue, 0, body)
+	}
+}
+
+// refuseLogin gives a reason only to a client that has asked for one, as RabbitMQ does.
+func (c *client) refuseLogin(properties string) {
+	if strings.Contains(properties, "authentication_failure_close") {
+		c.call(method{10, 50}, uint16(403), "ACCESS_REFUSED", uint32(0))
+	} else {
+		_ = c.conn.Close()
 	}
 }
 
