@@ -26,8 +26,6 @@ const (
 	maxResponseBytes = 64 << 20
 	// maxExcerptBytes is how much of a response an error shows.
 	maxExcerptBytes = 300
-	// maxRetryAfter limits the pause that a server may ask for.
-	maxRetryAfter = 5 * time.Minute
 )
 
 // Options configure a client.
@@ -42,8 +40,8 @@ type Options struct {
 
 // Client sends one request at a time.
 type Client struct {
-	http      http.Client
-	notBefore time.Time // from Retry-After
+	http     http.Client
+	throttle Throttle
 }
 
 // New returns a client, which the caller must close.
@@ -67,13 +65,10 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // Do sends a request, and returns the response whatever its status. An error is retriable unless it is about a certificate.
 func (c *Client) Do(ctx context.Context, method, target string, header http.Header, body []byte) (*Response, error) {
-	if pause := time.Until(c.notBefore); pause > 0 {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
+	if err := c.throttle.Wait(ctx); err != nil {
+		return nil, err
 	}
+
 	q, err := http.NewRequestWithContext(ctx, method, target, bytes.NewReader(body))
 	if err != nil {
 		return nil, withoutURL(err)
@@ -104,7 +99,8 @@ func (c *Client) Do(ctx context.Context, method, target string, header http.Head
 		return nil, connect.Retriable(err)
 	}
 	if IsOutage(r.Status) {
-		c.notBefore = time.Now().Add(retryAfter(resp.Header.Get("Retry-After")))
+		c.throttle.Note(resp.Header)
+		c.http.CloseIdleConnections() // the server may be demoted, and the address may lead to another by now
 	}
 	return r, nil
 }
@@ -114,16 +110,6 @@ func withoutURL(err error) error {
 		return e.Err
 	}
 	return err
-}
-
-func retryAfter(value string) time.Duration {
-	if seconds, err := strconv.ParseInt(value, 10, 32); err == nil {
-		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
-	}
-	if at, err := http.ParseTime(value); err == nil {
-		return min(time.Until(at), maxRetryAfter)
-	}
-	return 0
 }
 
 // Response is a server's answer.

@@ -12,13 +12,15 @@ import (
 
 // broker is a fake with one session. It sends its queue right after CONNACK, at most window messages without an acknowledgement.
 type broker struct {
-	uri    string // the line of the configuration
-	window int
+	uri     string // the line of the configuration
+	address string
+	window  int
 
-	mu     sync.Mutex
-	queue  []*packets.PublishPacket
-	events []string
-	hangUp string // the payload at which to close the connection, once
+	mu      sync.Mutex
+	session net.Conn // the connection that gets new messages, or nil
+	queue   []*packets.PublishPacket
+	events  []string
+	hangUp  string // the payload at which to close the connection, once
 }
 
 func newBroker(t testing.TB, window int, queued ...string) *broker {
@@ -26,11 +28,9 @@ func newBroker(t testing.TB, window int, queued ...string) *broker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &broker{uri: "mqtt.server.uri=tcp://" + listener.Addr().String(), window: window, hangUp: "hang up"}
+	b := &broker{address: listener.Addr().String(), uri: "mqtt.server.uri=tcp://" + listener.Addr().String(), window: window, hangUp: "hang up"}
 	for i, payload := range queued {
-		p := packets.NewControlPacket(packets.Publish).(*packets.PublishPacket)
-		p.Qos, p.MessageID, p.TopicName, p.Payload = 1, uint16(i+1), "a/b", []byte(payload)
-		b.queue = append(b.queue, p)
+		b.enqueue(uint16(i+1), payload)
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -46,6 +46,19 @@ func newBroker(t testing.TB, window int, queued ...string) *broker {
 	return b
 }
 
+// enqueue adds a message to the session.
+func (b *broker) enqueue(id uint16, payload string) {
+	p := packets.NewControlPacket(packets.Publish).(*packets.PublishPacket)
+	p.Qos, p.MessageID, p.TopicName, p.Payload = 1, id, "a/b", []byte(payload)
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.queue = append(b.queue, p)
+	if b.session != nil && len(b.queue) <= b.window {
+		_ = p.Write(b.session) // the next connection gets it again
+	}
+}
+
 func (b *broker) serve(conn net.Conn) {
 	defer conn.Close()
 	for {
@@ -53,19 +66,22 @@ func (b *broker) serve(conn net.Conn) {
 		if err != nil {
 			return
 		}
+
+		b.mu.Lock()
 		answers, open := b.answer(p)
-		if !open {
-			return
-		}
 		for _, answer := range answers {
 			_ = answer.Write(conn) // the next read fails too
+		}
+		b.session = conn
+		b.mu.Unlock()
+
+		if !open {
+			return
 		}
 	}
 }
 
 func (b *broker) answer(p packets.ControlPacket) (answers []packets.ControlPacket, open bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
 	switch p := p.(type) {
 	case *packets.ConnectPacket:
 		b.events = append(b.events, fmt.Sprint("connect ", p.ClientIdentifier, " clean=", p.CleanSession))
@@ -83,6 +99,8 @@ func (b *broker) answer(p packets.ControlPacket) (answers []packets.ControlPacke
 		if len(b.queue) >= b.window {
 			answers = append(answers, b.queue[b.window-1])
 		}
+	case *packets.PingreqPacket:
+		answers = append(answers, packets.NewControlPacket(packets.Pingresp))
 	case *packets.UnsubscribePacket:
 		b.events = append(b.events, fmt.Sprint("unsubscribe ", p.Topics))
 	case *packets.SubscribePacket:

@@ -133,6 +133,7 @@ func dial(ctx context.Context, env connect.Env, s session) (*connection, error) 
 		SetPassword(config.String("mqtt.password")).
 		SetConnectTimeout(c.timeout).
 		SetWriteTimeout(c.timeout).
+		SetPingTimeout(c.timeout).
 		SetKeepAlive(time.Duration(config.Int("mqtt.keepalive.interval.seconds")) * time.Second).
 		SetAutoReconnect(false).
 		SetAutoAckDisabled(true).

@@ -130,7 +130,7 @@ func transportWith(tlsConfig *tls.Config) *http.Transport {
 // newClient returns a client that follows no redirect, so that credentials reach no other host.
 func newClient(transport http.RoundTripper) *http.Client {
 	return &http.Client{
-		Transport:     transport,
+		Transport:     &politeTransport{next: transport},
 		Timeout:       requestTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
