@@ -21,10 +21,6 @@ import (
 // FirstPosition is the position of the first event in a file.
 const FirstPosition = 4
 
-// Setup must run on a connection before [Dump]. It makes the server send checksums, MariaDB's GTIDs, and a heartbeat every second.
-const Setup = "SET @master_binlog_checksum = 'NONE', @source_binlog_checksum = 'NONE', @mariadb_slave_capability = 4, " +
-	"@master_heartbeat_period = 1000000000, @source_heartbeat_period = 1000000000"
-
 const (
 	headerBytes    = 19
 	maxPacketBytes = 1<<24 - 1
@@ -58,6 +54,13 @@ type Reader struct {
 	file     string
 	position int64
 	payload  payload
+}
+
+// Setup returns the statement that must run on a connection before [Dump]. It makes the server send checksums, MariaDB's GTIDs,
+// and heartbeats at an interval.
+func Setup(heartbeat time.Duration) string {
+	return fmt.Sprintf("SET @master_binlog_checksum = 'NONE', @source_binlog_checksum = 'NONE', @mariadb_slave_capability = 4, "+
+		"@master_heartbeat_period = %[1]d, @source_heartbeat_period = %[1]d", heartbeat.Nanoseconds())
 }
 
 // Dump asks the server for its log from a position on. The server disconnects any other reader with the same serverID. With the

@@ -39,6 +39,7 @@ func LoginKeys(userKey string) []connect.Key {
 		},
 		{Name: userKey, Importance: connect.High, Doc: "The database user."},
 		{Name: keyPassword, Type: connect.KeyPassword, Importance: connect.High, Doc: "The user's password."},
+		SilenceKey(),
 	}
 }
 
@@ -185,6 +186,10 @@ func OpenWith(ctx context.Context, env connect.Env, o Options) (*DB, error) {
 		return nil, fmt.Errorf("%s: %w", keyURL, err)
 	}
 	db.SetMaxOpenConns(1)
+	if u.Scheme != "sqlite" {
+		// After a failover, the old server may go on answering, and only a new connection follows the address.
+		db.SetConnMaxLifetime(SilenceTimeout(env.Config))
+	}
 	if err := Ping(ctx, db.DB); err != nil {
 		_ = db.Close()
 		return nil, db.Wrap(fmt.Sprintf("connect to %s at %s", dialect.Name, u.Host+u.Path), ExplainConnect(err, o.UserKey, keyPassword))
@@ -197,6 +202,13 @@ func OpenWith(ctx context.Context, env connect.Env, o Options) (*DB, error) {
 		}
 	}
 	return db, nil
+}
+
+// Disconnect closes the connection, which must be idle. The next statement opens another, and so reaches the server to which
+// the address leads by then.
+func (db *DB) Disconnect() {
+	db.SetMaxIdleConns(0)
+	db.SetMaxIdleConns(1)
 }
 
 // Select runs a query whose values must keep all their digits.
@@ -218,7 +230,7 @@ func (db *DB) Wrap(action string, err error) error {
 	if err == nil {
 		return nil
 	}
-	err = fmt.Errorf("%s: %w", action, explainDenial(err))
+	err = fmt.Errorf("%s: %w", action, ExplainLoss(explainDenial(err)))
 	if db.classify(err) == outage {
 		return connect.Retriable(err)
 	}
@@ -227,6 +239,12 @@ func (db *DB) Wrap(action string, err error) error {
 
 // IsBadRow reports whether the database has refused a statement because of its values.
 func (db *DB) IsBadRow(err error) bool { return err != nil && db.classify(err) == badRow }
+
+// IsBadDefinition reports whether the database has refused to create or change a table because of the names or the number of
+// its columns, or the size of its key or its rows.
+func (db *DB) IsBadDefinition(err error) bool {
+	return db.IsBadRow(err) || err != nil && db.classify(err) == badDefinition
+}
 
 // Fold returns a name as the database stores it.
 func (db *DB) Fold(name string) string {

@@ -15,9 +15,10 @@ import (
 type errorClass int
 
 const (
-	failure errorClass = iota // somebody has to act, for example by granting a right
-	outage                    // the same statement may succeed later
-	badRow                    // the statement's values will never be accepted
+	failure       errorClass = iota // somebody has to act, for example by granting a right
+	outage                          // the same statement may succeed later
+	badRow                          // the statement's values will never be accepted
+	badDefinition                   // the table would exceed a limit
 )
 
 // Dialect is the SQL of one kind of database.
@@ -38,16 +39,18 @@ type Dialect struct {
 	findBlindSpot    func(context.Context, *DB, Scope) (string, error)
 	transactionLists []TransactionList
 	readsUncommitted bool
+	// checkDeferred is nil if the database defers no constraints.
+	checkDeferred func(context.Context, *sql.Tx) (DeferredCheck, error)
 	// roundsText is set if only prepared statements return all digits of a float.
 	roundsText bool
 
-	quote         string
-	maxNameLength int
-	ignoresCase   bool // in the names of columns
-	hasSchemas    bool
-	hasRights     bool
-	numbered      bool // parameters are $1, $2 and so on
-	bindsText     bool // the server parses each parameter as the type of its column
+	quote       string
+	checkName   func(string) error
+	ignoresCase bool // in the names of columns
+	hasSchemas  bool
+	hasRights   bool
+	numbered    bool // parameters are $1, $2 and so on
+	bindsText   bool // the server parses each parameter as the type of its column
 	// zonedType is the timestamp type that holds points in time, or "" if all do.
 	zonedType string
 	// types holds the column type for each Connect type and logical type, and keyTypes what differs in a primary key.
@@ -59,6 +62,8 @@ type Dialect struct {
 	// onConflict returns the end of an INSERT that updates the other columns of an existing row. All names are quoted.
 	onConflict func(keys, others []string) string
 	keys       keyRules
+	// fitKey shortens the types of a new primary key's columns to what an index holds. It may be nil.
+	fitKey func(types []string)
 	// millis returns an expression that turns a timestamp into Unix milliseconds. It is nil if timestamps can be compared.
 	millis func(expression string, unit time.Duration) string
 
@@ -82,10 +87,20 @@ func (d *Dialect) QuoteTable(t Table) string {
 
 // CheckName returns an error for a name that the database would refuse or shorten.
 func (d *Dialect) CheckName(name string) error {
-	if name == "" || len(name) > d.maxNameLength || strings.ContainsRune(name, 0) {
-		return fmt.Errorf("%s needs names of 1 to %d bytes without NUL; rename %.80q with a transform", d.Name, d.maxNameLength, name)
+	if err := d.checkName(name); err != nil {
+		return fmt.Errorf("%s needs %w; rename %.80q with a transform", d.Name, err, name)
 	}
 	return nil
+}
+
+// namesUpTo returns the rule of a database that counts names in bytes.
+func namesUpTo(maxBytes int) func(string) error {
+	return func(name string) error {
+		if name == "" || len(name) > maxBytes || strings.ContainsRune(name, 0) {
+			return fmt.Errorf("names of 1 to %d bytes without NUL", maxBytes)
+		}
+		return nil
+	}
 }
 
 // TableNamed splits a name such as sales.orders at its last dots, if the database has schemas.
@@ -138,6 +153,13 @@ func (d *Dialect) ColumnType(s *connect.Schema, isKey bool) string {
 	var scale int
 	_, _ = fmt.Sscan(s.Parameters["scale"], &scale)
 	return strings.ReplaceAll(d.types[kind], "SCALE", fmt.Sprint(max(scale, 0)))
+}
+
+// FitKey shortens the types of the columns of a new primary key, if an index could not hold them all.
+func (d *Dialect) FitKey(types []string) {
+	if d.fitKey != nil {
+		d.fitKey(types)
+	}
 }
 
 // Verbatim returns an expression whose result is a parameter that stores the column's value again.

@@ -2,12 +2,17 @@ package database
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"database/sql"
+	sqldriver "database/sql/driver"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"strings"
+	"time"
+	"unicode/utf8"
 
 	driver "github.com/go-sql-driver/mysql"
 
@@ -25,7 +30,7 @@ func mysql() *Dialect {
 		readsUncommitted: true,
 		roundsText:       true,
 
-		quote: "`", maxNameLength: 64, ignoresCase: true, hasSchemas: true, hasRights: true, zonedType: "timestamp",
+		quote: "`", checkName: checkMySQLName, ignoresCase: true, hasSchemas: true, hasRights: true, zonedType: "timestamp",
 		types: map[string]string{
 			"int8": "TINYINT", "int16": "SMALLINT", "int32": "INT", "int64": "BIGINT", "float32": "FLOAT", "float64": "DOUBLE",
 			"boolean": "BOOLEAN", "string": "LONGTEXT CHARACTER SET utf8mb4", "bytes": "LONGBLOB",
@@ -38,6 +43,7 @@ func mysql() *Dialect {
 			pointName: "POINT", geometryName: "GEOMETRY", geographyName: "GEOMETRY",
 		},
 		keys:     mysqlKeys(),
+		fitKey:   fitMySQLKey,
 		verbatim: "%s",
 		// The default collation would make one row of the keys a and A.
 		keyTypes: map[string]string{"string": "VARCHAR(256) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin", "bytes": "VARBINARY(1024)"},
@@ -54,6 +60,50 @@ func mysql() *Dialect {
 			ORDER BY 1, 2`,
 		columnsQuery: `SELECT column_name, data_type, column_type, is_nullable = 'YES', column_key = 'PRI' FROM information_schema.columns
 			WHERE table_schema = COALESCE(NULLIF(?, ''), DATABASE()) AND table_name = ? ORDER BY ordinal_position`,
+	}
+}
+
+// checkMySQLName follows the manual's "Schema Object Names" and "Identifier Length Limits".
+func checkMySQLName(name string) error {
+	const maxCharacters = 64
+
+	isForbidden := func(r rune) bool { return r == 0 || r > 0xffff }
+	switch {
+	case name == "" || utf8.RuneCountInString(name) > maxCharacters:
+		return fmt.Errorf("names of 1 to %d characters", maxCharacters)
+	case !utf8.ValidString(name) || strings.ContainsFunc(name, isForbidden):
+		return errors.New("names with only the characters from U+0001 to U+FFFF")
+	case strings.HasSuffix(name, " "):
+		return errors.New("names that do not end with a space")
+	}
+	return nil
+}
+
+// fitMySQLKey divides the bytes of an InnoDB key among its columns of text and bytes.
+func fitMySQLKey(types []string) {
+	const (
+		maxKeyBytes    = 3072
+		maxOtherBytes  = 144 // VARCHAR(36), for a UUID
+		characterBytes = 4
+		text, binary   = "VARCHAR(256)", "VARBINARY(1024)"
+	)
+
+	room, long := maxKeyBytes, 0
+	for _, name := range types {
+		if strings.HasPrefix(name, text) || name == binary {
+			long++
+		} else {
+			room -= maxOtherBytes
+		}
+	}
+	if long == 0 || room/long >= 1024 {
+		return
+	}
+
+	share := max(room/long, characterBytes)
+	shorten := strings.NewReplacer(text, fmt.Sprintf("VARCHAR(%d)", share/characterBytes), binary, fmt.Sprintf("VARBINARY(%d)", share))
+	for i := range types {
+		types[i] = shorten.Replace(types[i])
 	}
 }
 
@@ -75,7 +125,7 @@ func openMySQL(t target) (*sql.DB, error) {
 	if err := errors.Join(err, config.Apply(driver.TinyInt1IsBool(false))); err != nil {
 		return nil, err
 	}
-	connector, err := driver.NewConnector(config)
+	connector, err := MySQLConnector(config, SilenceTimeout(t.env.Config))
 	if err != nil {
 		return nil, err
 	}
@@ -93,6 +143,46 @@ func MySQLConfig(address, user, password string) *driver.Config {
 	return config
 }
 
+// MySQLConnector returns a connector whose connections end if the server is silent for longer than a timeout.
+func MySQLConnector(config *driver.Config, timeout time.Duration) (sqldriver.Connector, error) {
+	watch := silenceWatch{timeout: timeout, isWorking: askMySQL(config)}
+
+	watched := config.Clone()
+	watched.DialFunc = watch.wrap(new(net.Dialer).DialContext)
+	return driver.NewConnector(watched)
+}
+
+// askMySQL returns a silenceWatch.isWorking. A session that waits for its client, or sends the log, does not count.
+func askMySQL(template *driver.Config) func(context.Context, dialFunc, time.Duration) bool {
+	const query = `SELECT COUNT(*) > 0 FROM information_schema.processlist
+		WHERE user = SUBSTRING_INDEX(USER(), '@', 1) AND id <> CONNECTION_ID() AND command IN ('Query', 'Execute', 'Prepare')
+			AND COALESCE(state, '') NOT IN ('Writing to net', 'Sending to client') AND time >= %d`
+
+	return func(ctx context.Context, dial dialFunc, age time.Duration) (working bool) {
+		config := template.Clone()
+		config.DialFunc = dial
+
+		connector, err := driver.NewConnector(config)
+		if err == nil {
+			db := sql.OpenDB(connector)
+			defer db.Close()
+			err = db.QueryRowContext(ctx, fmt.Sprintf(query, age/time.Second)).Scan(&working)
+		}
+
+		// A server that has no room for the question is alive.
+		_, refused := errors.AsType[*driver.MySQLError](err)
+		return working || refused
+	}
+}
+
+// ExplainLoss adds the causes to the one error that MySQL's driver has for all lost connections.
+func ExplainLoss(err error) error {
+	if errors.Is(err, driver.ErrInvalidConn) {
+		return fmt.Errorf("%w: it broke, or %w", err, errSilent)
+	}
+	return err
+}
+
 // IsMySQLOutage reports whether an error from MySQL's driver may end by itself.
 func IsMySQLOutage(err error) bool { return classifyMySQL(err) == outage }
 
@@ -106,12 +196,24 @@ func classifyMySQL(err error) errorClass {
 	case !ok:
 		return outage
 	}
+
+	is := func(numbers ...uint16) bool { return slices.Contains(numbers, refusal.Number) }
 	switch class := string(refusal.SQLState[:2]); {
-	// Too large for a packet, cut, a missing value, a wrong value, a check.
-	case class == "22", class == "23", slices.Contains([]uint16{1153, 1265, 1364, 1366, 3819}, refusal.Number):
+	// A bad value, a constraint, a view's check, a trigger's SIGNAL.
+	case slices.Contains([]string{"22", "23", "44", "45"}, class):
 		return badRow
-	// A full disk, too many connections, a full table, a lock, a replica, an interruption, read-only mode, a killed connection.
-	case class == "08", class == "40", slices.Contains([]uint16{1021, 1040, 1114, 1205, 1290, 1317, 1836, 1927}, refusal.Number):
+	// Too large for a page or a packet, cut, a missing value, a wrong value, a view's check, no partition, a check.
+	case is(1118, 1153, 1301, 1265, 1364, 1366, 1369, 1526, 3819):
+		return badRow
+	case is(1105) && strings.Contains(refusal.Message, "max_allowed_packet"): // a parameter that was sent in parts
+		return badRow
+	// A column twice, too many parts in a key, a key too long, too many columns.
+	case is(1060, 1070, 1071, 1117), is(1005) && strings.Contains(refusal.Message, "Too many columns"):
+		return badDefinition
+	// A full disk, a full table, a lock, an interruption, a killed connection, too many connections in all or of the user.
+	case class == "08", class == "40", is(1021, 1114, 1205, 1317, 1927, 1040, 1203, 1226):
+		return outage
+	case is(1290, 1792, 1836, 1874): // the ways in which a demoted primary is read-only
 		return outage
 	}
 	return failure

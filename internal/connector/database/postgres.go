@@ -2,6 +2,7 @@ package database
 
 import (
 	"cmp"
+	"context"
 	"database/sql"
 	"errors"
 	"net/url"
@@ -26,8 +27,10 @@ func postgres() *Dialect {
 		checkSecurity:    func(t target) error { return t.security.CheckPostgres() },
 		transactionLists: []TransactionList{postgresTransactions},
 		findBlindSpot:    postgresBlindSpot,
+		checkDeferred:    checkPostgresDeferred,
 
-		quote: `"`, maxNameLength: 63, hasSchemas: true, hasRights: true, numbered: true, bindsText: true, zonedType: "timestamptz",
+		quote: `"`, checkName: namesUpTo(63),
+		hasSchemas: true, hasRights: true, numbered: true, bindsText: true, zonedType: "timestamptz",
 		types: map[string]string{
 			"int8": "SMALLINT", "int16": "SMALLINT", "int32": "INTEGER", "int64": "BIGINT", "float32": "REAL", "float64": "DOUBLE PRECISION",
 			"boolean": "BOOLEAN", "string": "TEXT", "bytes": "BYTEA",
@@ -116,6 +119,11 @@ func postgresConfig(t target) (*pgx.ConnConfig, error) {
 		settings.Set("target_session_attrs", "standby")
 	case "prefersecondary", "preferslave":
 		settings.Set("target_session_attrs", "prefer-standby")
+	case "":
+		// After a failover, the first host of a list may be a standby.
+		if t.options.Direction == Writing && strings.Contains(t.url.Host, ",") {
+			settings.Set("target_session_attrs", "primary")
+		}
 	}
 
 	u := url.URL{Scheme: "postgres", Host: t.url.Host, Path: t.url.Path, RawQuery: strings.ReplaceAll(settings.Encode(), "+", "%20")}
@@ -128,7 +136,33 @@ func postgresConfig(t target) (*pgx.ConnConfig, error) {
 	config.RuntimeParams["timezone"], config.RuntimeParams["datestyle"] = "UTC", "ISO"
 	// Without prepared statements, a changed table needs no new plan, and PgBouncer works in every mode.
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec
+
+	watch := silenceWatch{timeout: SilenceTimeout(t.env.Config), isWorking: askPostgres(config.Copy())}
+	config.DialFunc = watch.wrap(config.DialFunc)
 	return config, nil
+}
+
+// askPostgres returns a silenceWatch.isWorking. A session that waits for its client, or for more of the log to send, does not
+// count. One whose details are hidden does.
+func askPostgres(template *pgx.ConnConfig) func(context.Context, dialFunc, time.Duration) bool {
+	const query = `SELECT EXISTS (SELECT FROM pg_stat_activity WHERE usename = session_user AND pid <> pg_backend_pid()
+		AND coalesce(wait_event_type, '') NOT IN ('Client', 'Activity')
+		AND coalesce(query_start <= now() - $1::float8 * interval '1 second', true))`
+
+	return func(ctx context.Context, dial dialFunc, age time.Duration) (working bool) {
+		config := template.Copy()
+		config.DialFunc = dial
+
+		conn, err := pgx.ConnectConfig(ctx, config)
+		if err == nil {
+			defer conn.Close(ctx)
+			err = conn.QueryRow(ctx, query, age.Seconds()).Scan(&working)
+		}
+
+		// A server that has no room for the question is alive.
+		_, refused := errors.AsType[*pgconn.PgError](err)
+		return working || refused
+	}
 }
 
 func classifyPostgres(err error) errorClass {
@@ -144,8 +178,11 @@ func classifyPostgres(err error) errorClass {
 		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(refusal.Code, prefix) })
 	}
 	switch {
-	case is("21", "22", "23", "54000"): // a key twice, a bad value, a constraint, a row too large for an index
+	// A key twice, a bad value, a constraint, a view's check, too large for an index, too deeply nested, a trigger's exception.
+	case is("21", "22", "23", "44", "54000", "54001", "P0001"):
 		return badRow
+	case is("42701", "54011"): // a column twice or with a system column's name, too many columns
+		return badDefinition
 	case is("08", "25006", "40", "53", "55P03", "57", "58"): // the connection, a standby, a deadlock, resources, a lock, a shutdown, I/O
 		return outage
 	}

@@ -24,9 +24,10 @@ func sqlite() *Dialect {
 	return &Dialect{
 		Name: "SQLite", open: openSQLite, classify: classifySQLite, typeOf: sqliteType, onConflict: standardOnConflict,
 		checkSecurity: checkSQLiteSecurity,
+		checkDeferred: checkSQLiteDeferred,
 
 		// SQLite takes an unknown name in double quotes for a string.
-		quote: "`", maxNameLength: 1000, ignoresCase: true,
+		quote: "`", checkName: namesUpTo(1000), ignoresCase: true,
 		types: map[string]string{
 			"int8": "INTEGER", "int16": "INTEGER", "int32": "INTEGER", "int64": "INTEGER", "float32": "REAL", "float64": "REAL",
 			"boolean": "BOOLEAN", "string": "TEXT", "bytes": "BLOB",
@@ -156,12 +157,21 @@ func sqliteType(name string) connect.Type {
 }
 
 func classifySQLite(err error) errorClass {
+	if errors.Is(err, errForeignKey) {
+		return badRow
+	}
+
 	if refusal, ok := errors.AsType[*driver.Error](err); ok {
 		switch refusal.Code() & 0xff {
 		case codes.SQLITE_CONSTRAINT, codes.SQLITE_MISMATCH, codes.SQLITE_TOOBIG:
 			return badRow
 		case codes.SQLITE_BUSY, codes.SQLITE_LOCKED, codes.SQLITE_FULL, codes.SQLITE_IOERR:
 			return outage
+		}
+
+		// These have no code of their own.
+		if text := refusal.Error(); strings.Contains(text, "too many columns") || strings.Contains(text, "duplicate column name") {
+			return badDefinition
 		}
 	}
 	return failure

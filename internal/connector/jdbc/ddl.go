@@ -38,6 +38,9 @@ func (l *layout) prepareTable(ctx context.Context, log *slog.Logger) error {
 			return err
 		}
 		// A change that failed may have lost a race with another task, so only the table tells whether it is still needed.
+		if statement == previous && l.db.IsBadDefinition(failed) {
+			return badRecordf("table %s cannot hold its fields: %w", l.table, failed)
+		}
 		if statement == previous {
 			return l.db.Wrap("change table "+l.table.String(), cmp.Or(failed, errors.New("the change had no effect")))
 		}
@@ -77,16 +80,22 @@ func (l *layout) nextChange(columns []database.Column) (string, error) {
 			return "", fmt.Errorf("table %s has no column %q; add it, set %s, or set %s", l.table, f.name, o.names.evolve, o.names.fields)
 		default:
 			// The existing rows have no value, so the new column allows NULL.
-			return "ALTER TABLE " + l.db.QuoteTable(l.table) + " ADD " + l.definition(f, false), nil
+			return "ALTER TABLE " + l.db.QuoteTable(l.table) + " ADD " + l.definition(f, l.db.NewColumnType(f.schema, false)), nil
 		}
 	}
 	return "", nil
 }
 
 func (l *layout) createStatement() string {
+	types := make([]string, len(l.fields))
+	for i, f := range l.fields {
+		types[i] = l.db.NewColumnType(f.schema, i < l.keys)
+	}
+	l.db.FitKey(types[:l.keys])
+
 	var parts, keys []string
 	for i, f := range l.fields {
-		definition := l.definition(f, i < l.keys)
+		definition := l.definition(f, types[i])
 		if i < l.keys {
 			keys = append(keys, l.db.Quote(l.db.Fold(f.column.Name)))
 		}
@@ -103,9 +112,9 @@ func (l *layout) createStatement() string {
 
 // definition returns a column's name and type, and its default if that is an integer or a boolean. Other defaults would put text
 // from a record into the statement.
-func (l *layout) definition(f field, isKey bool) string {
-	definition := l.db.Quote(l.db.Fold(f.column.Name)) + " " + l.db.NewColumnType(f.schema, isKey)
-	if l.db.NewColumnType(f.schema, isKey) != l.db.ColumnType(f.schema, isKey) {
+func (l *layout) definition(f field, columnType string) string {
+	definition := l.db.Quote(l.db.Fold(f.column.Name)) + " " + columnType
+	if columnType != l.db.ColumnType(f.schema, false) {
 		return definition // the default of a date is a number only in the record
 	}
 

@@ -31,3 +31,6 @@ func ExpireChecks(task connect.SourceTask) {
 		p.checked = p.checked.Add(-recheckAfter)
 	}
 }
+
+// DatabaseOf returns the connection of a sink's task.
+func DatabaseOf(task connect.SinkTask) *database.DB { return task.(*sinkTask).db }

@@ -68,6 +68,9 @@ func newLayout(db *database.DB, o *sinkOptions, c change) (l *layout, err error)
 	if err := db.CheckName(l.table.Name); err != nil {
 		return nil, badRecord{err}
 	}
+	if err := db.CheckName(l.table.Schema); err != nil && l.table.Schema != "" {
+		return nil, badRecord{err}
+	}
 	if c.operation == opTruncate {
 		return l, nil
 	}

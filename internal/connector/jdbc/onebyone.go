@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"fmt"
 	"slices"
 )
 
@@ -100,7 +99,7 @@ func (w *writer) try(ctx context.Context, tx *sql.Tx, r row) (reason, err error)
 	}
 
 	if err = w.apply(ctx, tx, []row{r}); w.isBadRow(err) {
-		reason = fmt.Errorf("table %s refuses it: %w", r.table, err)
+		reason = r.refusedFor(err)
 		_, err = tx.ExecContext(ctx, "ROLLBACK TO SAVEPOINT one_row")
 	}
 	if err == nil {

@@ -66,12 +66,19 @@ func openSink(ctx context.Context, env connect.SinkEnv, o *sinkOptions) (connect
 }
 
 // Put implements connect.SinkTask. It writes all records in one transaction.
-func (t *sinkTask) Put(ctx context.Context, records []connect.Record) error {
+func (t *sinkTask) Put(ctx context.Context, records []connect.Record) (err error) {
+	// A demoted primary keeps its connections, and refuses every write.
+	defer func() {
+		if connect.IsRetriable(err) {
+			t.db.Disconnect()
+		}
+	}()
+
 	if err := t.db.FollowZone(ctx); err != nil {
 		return err
 	}
 
-	err := t.put(ctx, records)
+	err = t.put(ctx, records)
 	if err == errAltered {
 		err = t.put(ctx, records)
 	}

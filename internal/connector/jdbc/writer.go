@@ -51,10 +51,12 @@ type writer struct {
 var (
 	errBadRow   = errors.New("a row is bad")
 	errConflict = errors.New("a row conflicts with another")
+	errDeferred = errors.New("a row violates a deferred constraint")
 )
 
 // write writes rows in their order, many with each statement. If the database refuses one, it starts over: without the
-// changes that the tables have already, if that may help, and then one by one.
+// changes that the tables have already, if that may help, and then one by one. If it refuses the commit, it
+// looks for the rows that violate a deferred constraint.
 func (w *writer) write(ctx context.Context, rows []row) error {
 	rows = withOldSpellingsFirst(rows)
 	noteLaterChanges(rows)
@@ -65,6 +67,12 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 	}
 	if err == errConflict || err == errBadRow {
 		err = w.transact(ctx, rows, w.oneByOne)
+	}
+	if errors.Is(err, errDeferred) {
+		err = w.transact(ctx, rows, w.withoutViolations)
+	}
+	if errors.Is(err, errDeferred) {
+		err = w.transact(ctx, rows, w.strictlyInOrder)
 	}
 	return err
 }
@@ -103,7 +111,9 @@ func (w *writer) commit(ctx context.Context, tx *sql.Tx, rows []row) error {
 		}
 	}
 
-	if err := tx.Commit(); err != nil {
+	if err := tx.Commit(); w.db.IsBadRow(err) {
+		return fmt.Errorf("%w: %w", errDeferred, err)
+	} else if err != nil {
 		return w.db.Wrap("commit", err)
 	}
 	for _, d := range w.differences {

@@ -87,6 +87,7 @@ func security(config connect.Config) *database.Security {
 func (s Source) Definition() connect.Definition {
 	const useJava = "remove the key, or run Debezium in Java's worker"
 	keys := slices.Concat(s.flavor().Keys(), debezium.SignalKeys(), tlsKeys(), []connect.Key{
+		database.SilenceKey(),
 		{
 			Name: keyServerID, Type: connect.KeyLong, Required: true, Importance: connect.High, Validate: validateServerID,
 			Doc: "A number that no server, replica or other connector uses.",

@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/binlog"
+	"github.com/klamm/klamm/internal/connector/database"
 )
 
 // startAgain ends the errors after which changes are missing.
@@ -21,14 +23,24 @@ const startAgain = "to start again with a new snapshot, stop the connector and d
 type dump struct {
 	*session
 	reader *binlog.Reader
+	// server is the first column of identityQuery.
+	server string
 }
 
 // openDump starts at a place between two events. With the id 0, it ends with the log, and replaces no other reader.
 func (s *server) openDump(ctx context.Context, from place, id uint32) (*dump, error) {
-	c, err := s.openSession(ctx, "read the log", binlog.Setup)
+	heartbeat := min(time.Second, database.SilenceTimeout(s.Config)/3)
+	c, err := s.openSession(ctx, "read the log", binlog.Setup(heartbeat))
 	if err != nil {
 		return nil, err
 	}
+
+	identity, err := query(ctx, c, "the server's identity", identityQuery)
+	if len(identity) == 0 {
+		c.close()
+		return nil, cmp.Or(err, errors.New("the server does not identify itself"))
+	}
+
 	if from.pos > math.MaxUint32 { // the request has no room for it
 		from.pos = binlog.FirstPosition
 	}
@@ -37,7 +49,7 @@ func (s *server) openDump(ctx context.Context, from place, id uint32) (*dump, er
 		c.close()
 		return nil, wrap("read the log", err)
 	}
-	return &dump{session: c, reader: reader}, nil
+	return &dump{session: c, reader: reader, server: identity[0][0]}, nil
 }
 
 // next is [binlog.Reader.Next] with errors for users.

@@ -107,6 +107,8 @@ func (s *fakeServer) serve(c *fakeConn) {
 			s.dump(c, text[10:], binary.LittleEndian.Uint32(request[1:]))
 		case strings.Contains(text, "max_allowed_packet"):
 			c.sendRows("1000000")
+		case text == identityQuery:
+			c.sendRows("fake 0")
 		case strings.HasPrefix(text, "SHOW GLOBAL"):
 			c.sendRows("version 10.11-MariaDB", "log_bin ON", "binlog_row_metadata FULL")
 		case text == "SHOW BINARY LOGS":

@@ -93,11 +93,14 @@ func openPool(env connect.Env, mariaDB bool) (*sql.DB, error) {
 	if err := errors.Join(err, config.Apply(driver.TinyInt1IsBool(false))); err != nil {
 		return nil, err
 	}
-	connector, err := driver.NewConnector(config)
+	connector, err := database.MySQLConnector(config, database.SilenceTimeout(env.Config))
 	if err != nil {
 		return nil, err
 	}
-	return sql.OpenDB(connector), nil
+
+	db := sql.OpenDB(connector)
+	db.SetConnMaxLifetime(database.SilenceTimeout(env.Config)) // for checkAddress
+	return db, nil
 }
 
 func (s *server) close() { _ = s.db.Close() }
@@ -216,7 +219,7 @@ func wrap(action string, err error) error {
 	if err == nil {
 		return nil
 	}
-	err = fmt.Errorf("%s: %w", action, err)
+	err = fmt.Errorf("%s: %w", action, database.ExplainLoss(err))
 	if database.IsMySQLOutage(err) || errorNumber(err) == errTableChanged {
 		return connect.Retriable(err)
 	}

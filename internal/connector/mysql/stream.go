@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/connector/binlog"
+	"github.com/klamm/klamm/internal/connector/database"
 	"github.com/klamm/klamm/internal/connector/debezium"
 )
 
@@ -16,7 +17,7 @@ const (
 	maxLinger = 100 * time.Millisecond
 )
 
-// checkInterval is how often a stream checks that the server has not become a replica.
+// checkInterval is how often a stream checks that the server has not become a replica, or been replaced.
 const checkInterval = 5 * time.Second
 
 // stream reads only as much of the log as a batch holds, so a large transaction waits on the server.
@@ -53,7 +54,10 @@ func (s *server) openStream(ctx context.Context, decoder *decoder) (*stream, err
 // read fills a batch. It ends early once the log has passed a chunk of an incremental snapshot.
 func (s *stream) read(ctx context.Context, b *debezium.Batch, incremental *debezium.Incremental) error {
 	if time.Now().After(s.nextCheck) {
-		s.nextCheck = time.Now().Add(checkInterval)
+		s.nextCheck = time.Now().Add(min(checkInterval, database.SilenceTimeout(s.Config)))
+		if err := s.checkAddress(ctx); err != nil {
+			return err
+		}
 		if err := s.checkReplication(ctx); err != nil {
 			return err
 		}

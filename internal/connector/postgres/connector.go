@@ -53,6 +53,7 @@ func (Source) Definition() connect.Definition {
 	const useJava = "remove the key, or run Debezium in Java's worker"
 	keys := append(flavor().Keys(), []connect.Key{
 		{Name: keyDatabase, Required: true, Importance: connect.High, Doc: "The database to capture."},
+		database.SilenceKey(),
 		{
 			Name:   "database.sslmode",
 			Doc:    "Whether the connection needs TLS, and what it verifies. By default verify-full, and prefer on loopback.",
@@ -77,7 +78,7 @@ func (Source) Definition() connect.Definition {
 		{Name: keyViaRoot, Type: connect.KeyBoolean, Default: "false", Doc: "Whether a new publication names partitions by their root."},
 		{
 			Name: keyStatusInterval, Type: connect.KeyInt, Default: "10000", Validate: connect.AtLeast(1),
-			Doc: "How often the slot advances while no captured table changes.",
+			Doc: "How often the slot advances while no captured table changes, up to a third of klamm.silence.timeout.ms.",
 		},
 		{
 			Name: keyIntervalMode, Values: []string{"numeric", "string"},

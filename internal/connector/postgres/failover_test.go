@@ -12,8 +12,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/klamm/klamm/internal/testing/outage"
 )
 
 // node is a server of the test's own.
@@ -80,6 +83,13 @@ func (n *node) sql(statement string) string {
 	return n.run("psql", "-XAt", "-c", statement, n.url("postgres"))
 }
 
+func (n *node) address() string { return fmt.Sprint("127.0.0.1:", n.port) }
+
+func (n *node) set(assignment string) {
+	n.sql("ALTER SYSTEM SET " + assignment)
+	n.sql("SELECT pg_reload_conf()")
+}
+
 func startPrimary(t *testing.T, pairs ...string) (*node, *fixture) {
 	primary := newNode(t)
 	primary.run("initdb", "-D", "data", "-U", "klamm", "-A", "trust", "--no-locale", "--no-sync")
@@ -142,6 +152,51 @@ func TestAFailoverSlotContinuesOnThePromotedStandby(t *testing.T) {
 			f.Stops("failover", "when_needed")
 			f.Set("snapshot.mode=when_needed")
 			f.Expect(f.Until(4), "r[1 a] r[2 b] r[3 c] r[4 d]")
+		})
+	}
+}
+
+// This is the setup that the manual recommends, behind one address. The old primary crashes, or goes on answering.
+func TestATaskFollowsItsAddressThroughAFailover(t *testing.T) {
+	for _, fate := range []string{"crashes", "falls silent", "answers"} {
+		t.Run(fate, func(t *testing.T) {
+			standby := newNode(t)
+			primary, f := startPrimary(t, "slot.failover=true")
+			f.needVersion(17)
+
+			standby.run("pg_basebackup", "-D", "data", "-R", "-c", "fast", "-N", "-C", "-S", "standby", "-d", primary.url("postgres"))
+			standby.start()
+			standby.set("sync_replication_slots = on")
+			primary.set("synchronized_standby_slots = 'standby'")
+
+			relay := outage.NewRelay(t, new(outage.Network), primary.address())
+			f.Through(outage.Login{Address: relay.Addr(), Timeout: 4 * outage.ShortTimeout})
+			f.Expect(f.Drain(), "r[1 a]")
+
+			for standby.sql("SELECT count(*) FROM pg_replication_slots WHERE synced AND NOT temporary") != "1" {
+				f.exec("SELECT pg_log_standby_snapshot()")
+				f.Poll()
+				standby.sql("SELECT pg_reload_conf()") // wakes the worker that copies slots
+			}
+			f.exec("INSERT INTO items VALUES (2, 'b')")
+			f.Expect(f.Drain(), "c[2 b]")
+
+			standby.run("pg_ctl", "promote", "-D", "data")
+			relay.Switch(standby.address())
+			switch fate {
+			case "crashes":
+				primary.run("pg_ctl", "stop", "-D", "data", "-m", "immediate")
+			case "falls silent":
+				relay.Inject(outage.Fault{Lasting: true})
+			}
+
+			f.moveTo(standby)
+			f.Through(outage.Login{Address: relay.Addr(), Timeout: time.Hour})
+			f.exec("INSERT INTO items VALUES (3, 'c')", "UPDATE items SET name = 'z' WHERE id = 1")
+			_ = f.Outage()
+
+			relay.Heal()
+			f.Expect(f.Drain(), "c[3 c] u[1 z]")
 		})
 	}
 }

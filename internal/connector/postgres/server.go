@@ -33,6 +33,8 @@ type server struct {
 	// config is for further connections, and version is the server's, as in 15_00_04.
 	config  *pgx.ConnConfig
 	version int
+	// started is when the server has started, which tells it from the others of its cluster.
+	started string
 	// streamed has the transactions that the task has read from the log, and that queries may not see yet.
 	streamed streamed
 	warned   map[string]bool
@@ -80,10 +82,11 @@ func openServer(ctx context.Context, env connect.Env) (*server, error) {
 func (s *server) turnOffTimeouts(ctx context.Context) error {
 	var known []string
 	err := s.conn.QueryRow(ctx, `
-		SELECT current_setting('server_version_num')::int, array_agg(name::text) FILTER (WHERE set_config(name, '0', false) = '0')
+		SELECT current_setting('server_version_num')::int, pg_postmaster_start_time()::text,
+			array_agg(name::text) FILTER (WHERE set_config(name, '0', false) = '0')
 		FROM pg_settings WHERE name = ANY ($1)`, []string{
 		"statement_timeout", "lock_timeout", "transaction_timeout", "idle_in_transaction_session_timeout", "idle_session_timeout",
-	}).Scan(&s.version, &known)
+	}).Scan(&s.version, &s.started, &known)
 
 	for _, name := range known {
 		s.config.RuntimeParams[name] = "0"

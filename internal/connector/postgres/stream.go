@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/connector/database"
 	"github.com/klamm/klamm/internal/connector/debezium"
 )
 
@@ -208,8 +209,9 @@ func (s *stream) askForPosition(ctx context.Context) error {
 	return s.sendStatus(ctx)
 }
 
+// sendStatus asks for a reply, because an idle server that hears from its client says nothing, and would count as silent.
 func (s *stream) sendStatus(ctx context.Context) error {
-	s.nextStatus = time.Now().Add(s.Config.Millis(keyStatusInterval))
-	status := pglogrepl.StandbyStatusUpdate{WALWritePosition: s.committed, ReplyRequested: s.incremental.Waiting()}
+	s.nextStatus = time.Now().Add(min(s.Config.Millis(keyStatusInterval), database.SilenceTimeout(s.Config)/3))
+	status := pglogrepl.StandbyStatusUpdate{WALWritePosition: s.committed, ReplyRequested: true}
 	return wrap("confirm the position in the log", pglogrepl.SendStandbyStatusUpdate(ctx, s.replication, status))
 }

@@ -30,10 +30,13 @@ type task struct {
 	ownsSlot bool
 	// owesOffset is set until the task has returned the position at which it has created the slot.
 	owesOffset bool
+	// addressChecked is when the address was last seen to lead to this server.
+	addressChecked time.Time
 }
 
 // open starts at an offset, which may be nil.
 func (t *task) open(ctx context.Context, offset map[string]any) error {
+	t.addressChecked = time.Now()
 	t.batch.Limit = int(t.Config.Int(debezium.KeyBatchSize))
 	if _, err := t.readSettings(ctx); err != nil {
 		return err
@@ -385,6 +388,9 @@ func (t *task) readLog(ctx context.Context) (err error) {
 		}
 	}
 
+	if err := t.checkAddress(ctx); err != nil {
+		return err
+	}
 	if time.Now().After(t.watcher.next) {
 		if err := t.watcher.look(ctx); err != nil {
 			return err
