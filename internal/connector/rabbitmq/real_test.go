@@ -146,3 +146,12 @@ func TestARealServerKeepsDeliveringWhenThePrefetchWidens(t *testing.T) {
 		})
 	}
 }
+
+func TestARealServerSaysThatThePasswordIsWrong(t *testing.T) {
+	s := newRealServer(t, "rabbitmq.password=wrong")
+
+	_, err := Source{}.OpenSource(t.Context(), connecttest.SourceEnv(t, Source{}, s.config))
+	if err == nil || connect.IsRetriable(err) || !strings.Contains(err.Error(), "ACCESS_REFUSED") {
+		t.Errorf("got %v", err)
+	}
+}
