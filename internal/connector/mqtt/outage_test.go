@@ -19,7 +19,8 @@ func outageConfig(login outage.Login, more ...string) map[string]string {
 		user = "stranger"
 	}
 
-	seconds := int(max(login.Timeout, time.Second).Seconds())
+	// If a connection breaks just as the library publishes or subscribes, that call waits for the whole timeout.
+	seconds := int(min(max(login.Timeout, time.Second), 10*time.Second).Seconds())
 	return connecttest.Config(append(more, "mqtt.server.uri=tcp://"+login.Address, "mqtt.username="+user,
 		fmt.Sprint("mqtt.connect.timeout.seconds=", seconds), fmt.Sprint("mqtt.keepalive.interval.seconds=", seconds))...)
 }
