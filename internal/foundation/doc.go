@@ -9,6 +9,7 @@
 //   - config: configuration keys, and the layers that their values come from (key.go, layers.go)
 //   - properties: the one reader of Java's properties files, with Kafka's config providers (properties.go)
 //   - backoff: delays that double up to a limit (backoff.go)
+//   - retryafter: the pause that an HTTP server asks for (retryafter.go)
 //   - cancellation: makes the error of interrupted work match the end of its context (cancellation.go)
 //   - cadence: puts periodic work and the waits of idle clients on the same instants, so that an idle process wakes
 //     rarely (cadence.go, phase.go)

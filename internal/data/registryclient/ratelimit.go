@@ -1,12 +1,13 @@
 package registryclient
 
 import (
+	"cmp"
 	"net/http"
-	"strconv"
 	"sync"
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/foundation/retryafter"
 )
 
 // The pause after a refusal that names none doubles between these.
@@ -37,7 +38,7 @@ func (t *limitedTransport) RoundTrip(q *http.Request) (*http.Response, error) {
 			return response, err
 		}
 
-		next := retryTime(response.Header.Get("Retry-After"), attempt)
+		next := time.Now().Add(cmp.Or(retryafter.Of(response), backoff.Nth(attempt, firstPause, maxPause)))
 		if next.After(deadline) || q.Body != nil && q.GetBody == nil {
 			return response, nil
 		}
@@ -62,15 +63,4 @@ func (t *limitedTransport) postpone(until time.Time) time.Time {
 		t.notBefore = until
 	}
 	return t.notBefore
-}
-
-// retryTime reads the header Retry-After, which has seconds or a date.
-func retryTime(header string, attempt int) time.Time {
-	if seconds, err := strconv.ParseUint(header, 10, 31); err == nil && seconds > 0 {
-		return time.Now().Add(time.Duration(seconds) * time.Second)
-	}
-	if date, err := http.ParseTime(header); err == nil && date.After(time.Now()) {
-		return date
-	}
-	return time.Now().Add(backoff.Nth(attempt, firstPause, maxPause))
 }

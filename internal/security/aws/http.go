@@ -4,15 +4,19 @@
 // Start reading at credentials.go.
 package aws
 
-import "net/http"
+import (
+	"net/http"
+
+	"github.com/klamm/klamm/internal/foundation/retryafter"
+)
 
 // MaxResponseBytes limits a response, and so an object that is read.
 const MaxResponseBytes = 256 << 20
 
-// NewHTTPClient returns a client that follows no redirect. Only a request's context limits its time.
+// NewHTTPClient returns a client that follows no redirect, and honors Retry-After. Only a request's context limits its time.
 func NewHTTPClient(transport http.RoundTripper) *http.Client {
 	return &http.Client{
-		Transport:     transport,
+		Transport:     &retryafter.Transport{Next: transport},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }

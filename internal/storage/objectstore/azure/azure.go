@@ -15,6 +15,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
 
+	"github.com/klamm/klamm/internal/security/aws"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
@@ -32,7 +33,7 @@ func Open(o objectstore.Options, web *http.Client) *objectstore.Remote {
 	name := fmt.Sprintf("azure://%s/%s", o.Bucket, o.Prefix)
 
 	client, err := newClient(o, azcore.ClientOptions{
-		Transport: web,
+		Transport: sender{web},
 		Retry:     policy.RetryOptions{MaxRetries: 4, RetryDelay: 100 * time.Millisecond, MaxRetryDelay: 2 * time.Second},
 	})
 	if err != nil {
@@ -43,6 +44,11 @@ func Open(o objectstore.Options, web *http.Client) *objectstore.Remote {
 
 	return &objectstore.Remote{Name: name, Prefix: o.Prefix, Requests: blobs{client, err}, Explain: explain}
 }
+
+// sender gives up a first download that stays silent, so that another one fits into the caller's deadline.
+type sender struct{ web *http.Client }
+
+func (s sender) Do(q *http.Request) (*http.Response, error) { return aws.DoOrAbandon(s.web, q) }
 
 func newClient(o objectstore.Options, shared azcore.ClientOptions) (*container.Client, error) {
 	login, options := o.Azure, &container.ClientOptions{ClientOptions: shared}

@@ -15,6 +15,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/blockblob"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
 
+	"github.com/klamm/klamm/internal/security/aws"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
@@ -52,7 +53,12 @@ func (b blobs) Put(ctx context.Context, key string, body io.ReaderAt, size int64
 	return translate(err)
 }
 
+// GetRange starts again if the download breaks off, because the SDK's retries end once the headers have arrived.
 func (b blobs) GetRange(ctx context.Context, key string, offset int64, into []byte) error {
+	return aws.RetryCall(ctx, func(ctx context.Context) error { return b.getRange(ctx, key, offset, into) })
+}
+
+func (b blobs) getRange(ctx context.Context, key string, offset int64, into []byte) error {
 	response, err := b.download(ctx, key, blob.HTTPRange{Offset: offset, Count: int64(len(into))})
 	if hasCode(err, bloberror.InvalidRange) {
 		return objectstore.ErrTooShort
@@ -70,11 +76,18 @@ func (b blobs) GetRange(ctx context.Context, key string, offset int64, into []by
 		return objectstore.ErrTooShort
 	}
 
-	_, err = io.ReadFull(response.Body, into)
-	return translate(err)
+	if _, err := io.ReadFull(response.Body, into); err != nil {
+		return aws.Outage{Err: translate(err)}
+	}
+	return nil
 }
 
+// GetStart starts again as GetRange does.
 func (b blobs) GetStart(ctx context.Context, key string, limit int64) ([]byte, error) {
+	return aws.Retry(ctx, func(ctx context.Context) ([]byte, error) { return b.getStart(ctx, key, limit) })
+}
+
+func (b blobs) getStart(ctx context.Context, key string, limit int64) ([]byte, error) {
 	response, err := b.download(ctx, key, blob.HTTPRange{})
 	if err != nil {
 		return nil, err
@@ -83,7 +96,7 @@ func (b blobs) GetStart(ctx context.Context, key string, limit int64) ([]byte, e
 
 	data, err := io.ReadAll(io.LimitReader(response.Body, limit))
 	if err != nil {
-		return nil, translate(err)
+		return nil, aws.Outage{Err: translate(err)}
 	}
 	return data, nil
 }
