@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/url"
 	"strings"
@@ -95,23 +96,58 @@ func (k *keyring) fetch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var published struct{ Keys []json.RawMessage }
-	if err := json.Unmarshal([]byte(document), &published); err != nil {
-		return fmt.Errorf("the provider's keys cannot be read: %w", err)
+
+	set, unusable, err := ParseKeys(document)
+	if err != nil {
+		return err
 	}
-	set := new(jose.JSONWebKeySet)
-	for _, raw := range published.Keys {
-		// Keys that cannot be used do not spoil the set (RFC 7517, section 5).
-		var key jose.JSONWebKey
-		if key.UnmarshalJSON(raw) == nil && key.IsPublic() && key.Valid() {
-			set.Keys = append(set.Keys, key)
-		}
+	for _, reason := range unusable {
+		k.log.Info("a key of the OAuth provider cannot be used", "event", "oauth_key_unusable", "url", k.o.URL, "error", reason)
 	}
+
 	if len(set.Keys) == 0 {
 		return errors.New("the provider has published no keys for RSA, ECDSA or Ed25519")
 	}
 	k.known.Store(set)
 	return nil
+}
+
+// ParseKeys returns the public keys in a provider's document, and why each of its other keys cannot be used. Those do not spoil
+// the set (RFC 7517, section 5).
+func ParseKeys(document string) (set *jose.JSONWebKeySet, unusable []error, err error) {
+	var published struct{ Keys []json.RawMessage }
+	if err := json.Unmarshal([]byte(document), &published); err != nil {
+		return nil, nil, fmt.Errorf("the provider's keys cannot be read: %w", err)
+	}
+
+	set = new(jose.JSONWebKeySet)
+	for _, raw := range published.Keys {
+		if key, err := parseKey(raw); err == nil {
+			set.Keys = append(set.Keys, key)
+		} else {
+			unusable = append(unusable, err)
+		}
+	}
+	return set, unusable, nil
+}
+
+// parseKey ignores a key's certificate, which no signature needs. Go refuses some that providers publish, such as those with a
+// negative serial number.
+func parseKey(raw json.RawMessage) (key jose.JSONWebKey, err error) {
+	var members map[string]json.RawMessage
+	if err := json.Unmarshal(raw, &members); err != nil {
+		return key, err
+	}
+	maps.DeleteFunc(members, func(name string, _ json.RawMessage) bool { return strings.HasPrefix(name, "x5") })
+
+	bare, _ := json.Marshal(members) // it came from JSON
+	if err = key.UnmarshalJSON(bare); err == nil && (!key.IsPublic() || !key.Valid()) {
+		err = errors.New("it is not a valid public key")
+	}
+	if err != nil {
+		return key, fmt.Errorf("key %.100s: %w", members["kid"], err)
+	}
+	return key, nil
 }
 
 // download returns the document with the keys.

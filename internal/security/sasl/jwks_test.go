@@ -4,6 +4,7 @@ import (
 	"encoding/pem"
 	"io"
 	"log"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -13,14 +14,15 @@ import (
 	"time"
 )
 
-// keySet returns the provider's document, with its key under an id and after a key that Go cannot use.
+// keySet returns the provider's document, with its key under an id and after a key that Go cannot use. Go cannot
+// parse the key's certificate either.
 func (p *provider) keySet(id string) string {
 	p.t.Helper()
 	data, err := os.ReadFile(strings.TrimPrefix(p.url, "file://"))
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	return strings.NewReplacer(`"k1"`, `"`+id+`"`, "[", `[{"kty":"OKP","crv":"Ed448","kid":"rare","x":"AA"},`).Replace(string(data))
+	return strings.NewReplacer(`"k1"`, `"`+id+`","x5c":["AAAA"]`, "[", `[{"kty":"OKP","crv":"Ed448","kid":"rare","x":"AA"},`).Replace(string(data))
 }
 
 func TestAProviderWithAPrivateAuthorityCanRotateItsKeys(t *testing.T) {
@@ -36,7 +38,7 @@ func TestAProviderWithAPrivateAuthorityCanRotateItsKeys(t *testing.T) {
 	server.StartTLS()
 	defer server.Close()
 
-	k := &keyring{o: OAuth{URL: server.URL, MostRetry: 10 * time.Second}, wake: make(chan struct{}, 1)}
+	k := &keyring{o: OAuth{URL: server.URL, MostRetry: 10 * time.Second}, log: slog.New(slog.DiscardHandler), wake: make(chan struct{}, 1)}
 	if err := k.fetch(t.Context()); err == nil {
 		t.Error("an unknown authority was trusted")
 	}

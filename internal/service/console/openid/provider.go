@@ -139,7 +139,7 @@ func (p *Provider) discover(ctx context.Context) (*discovery, error) {
 			Endpoint:     endpoint,
 			Scopes:       p.o.scopesFor(more.Scopes),
 		},
-		verifier:      found.Verifier(&oidc.Config{ClientID: p.o.ClientID}),
+		verifier:      found.VerifierContext(p.keysContext(), &oidc.Config{ClientID: p.o.ClientID}),
 		revocationURL: more.RevocationURL,
 	}, nil
 }
