@@ -3,9 +3,7 @@
 package space
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"path"
 	"sync"
@@ -184,14 +182,3 @@ func (m *Monitor) tooLittle(free int64) bool { return m.opt.MinFree > 0 && free 
 
 // reserved returns the free space that only appends may use.
 func (m *Monitor) reserved() int64 { return m.opt.MinFree + 2*m.opt.BallastBytes }
-
-func (m *Monitor) createBallast() {
-	f, err := m.fs.Create(path.Join(m.dir, BallastFile))
-	m.ballast.Store(err == nil || errors.Is(err, fs.ErrExist))
-	if err != nil {
-		return
-	}
-
-	_ = f.Allocate(0, m.opt.BallastBytes, false) // without fallocate the file is empty
-	_ = f.Close()
-}
