@@ -65,7 +65,16 @@ kind: PrometheusRule
 metadata:
   name: {{ .Release.Name }}
   labels: {{- toYaml $labels | nindent 4 }}
-spec: {{- .Files.Get "alerts.yml" | nindent 2 }}
+spec: {{- .Files.Get "alerts.yml" | trim | nindent 2 }}
+    # Prometheus finds only the pods that have an address, so one that is pending or gone has no series up at all.
+    - name: klamm-pods
+      rules:
+        {{- $nodes := dict "what" "node" "job" "klamm" "pods" (print .Release.Name "-[0-9]+") "least" .Values.replicas }}
+        {{- include "klamm.monitoring.missing" (set $nodes "root" $) | nindent 8 }}
+        {{- range $name, $_ := $services }}
+        {{- $service := dict "what" $name "job" "klamm-services" "pods" (printf "%s-%s-.+" $.Release.Name $name) "least" 1 }}
+        {{- include "klamm.monitoring.missing" (set $service "root" $) | nindent 8 }}
+        {{- end }}
 {{- end }}
 {{- end }}
 
@@ -83,4 +92,21 @@ tlsConfig:
   serverName: {{ .host }}
   ca:
     secret: {name: {{ quote .secret }}, key: {{ quote .root.Values.tls.truststore }}}
+{{- end }}
+
+{{- /* Takes what the pods run, their job, a pattern for their names, and how many there must be. */}}
+{{- define "klamm.monitoring.missing" -}}
+{{- $namespace := .root.Release.Namespace -}}
+- alert: KlammPodsMissing
+  expr: >-
+    (count(up{job="{{ .job }}", namespace="{{ $namespace }}", instance=~"{{ .pods }}"}) or vector(0)) < {{ int .least }}
+  for: 5m
+  labels:
+    severity: critical
+    namespace: {{ quote $namespace }}
+    component: {{ .what }}
+  annotations:
+    summary: "{{ .root.Release.Name }} has {{ "{{ $value }}" }} {{ .what }} pods with an address, and needs {{ int .least }}."
+    description: "The others are pending, evicted or scaled away."
+    runbook: "`kubectl get pods,events -n {{ $namespace }}` says why. After a planned change, upgrade the release with the new number."
 {{- end }}
