@@ -29,6 +29,9 @@ type facts struct {
 	stable int64          // last stable offset; -1 if unknown
 	sizes  map[int32]int64
 	open   []txns.Open
+	// unexamined is why open is unknown, or nil.
+	unexamined error
+
 	damage []damagedPlace
 	// trimmable says that its cleanup policy allows deleting the oldest records.
 	trimmable bool
@@ -108,8 +111,13 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 		}
 	}
 	if len(held) > 0 {
-		open, _ := txns.Examine(ctx, e.cl, held) // without it, nobody is blamed
+		open, refused := txns.Examine(ctx, e.cl, held)
 		for _, p := range all {
+			for _, r := range refused {
+				if r.Topic == p.Topic && r.Partition == p.Partition {
+					p.unexamined = r.Err
+				}
+			}
 			for _, o := range open {
 				if o.Topic == p.Topic && o.Partition == p.Partition {
 					p.open = append(p.open, o)
@@ -277,6 +285,10 @@ func (p *facts) tryBrokers(away []int32) string {
 func (p *facts) held() Cause {
 	wait := fmt.Sprintf("Readers of committed records wait at offset %d, %s before the end", p.stable,
 		humanize.Count(p.end-p.stable, "offset"))
+	if p.unexamined != nil {
+		why := fmt.Sprintf("%s, for an open transaction. It is unknown which: %s.", wait, health.ErrorText(p.unexamined))
+		return Cause{State: Waiting, Why: why, Try: "klamm txn list"}
+	}
 	if len(p.open) == 0 {
 		return Cause{State: Waiting, Why: wait + ", until the end of a transaction is replicated."}
 	}
