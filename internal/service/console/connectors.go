@@ -92,13 +92,15 @@ func describeConnector(q *request) (any, error) {
 		notes = append(notes, "it is unknown which topics the connector uses: "+mask.Scrub(err.Error(), info.Config))
 	}
 
-	return struct {
-		herder.Status
-		Config  map[string]string `json:"config"`
-		Topics  []string          `json:"topics"`
-		Version string            `json:"version"`
-		Notes   []string          `json:"notes,omitempty"`
-	}{status, mask.Redact(info.Config), topics, stored.version(), notes}, nil
+	return connectorDetails{status, mask.Redact(info.Config), topics, stored.version(), notes}, nil
+}
+
+type connectorDetails struct {
+	herder.Status
+	Config  map[string]string `json:"config"`
+	Topics  []string          `json:"topics"`
+	Version string            `json:"version"`
+	Notes   []string          `json:"notes,omitempty"`
 }
 
 // storedConnector is a connector as its worker has sent it, which may include secrets.

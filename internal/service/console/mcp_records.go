@@ -155,7 +155,7 @@ func errNoBoundedRead() error {
 		Code: failure.CodeRefused,
 		What: "the statement was not run",
 		Why:  "an assistant may only read, and the statement must end by itself",
-		Try:  "a SELECT without EMIT; the user can run other statements with klamm sql",
+		Try:  "a SELECT without EMIT, or the tool list_topics; the user can run other statements with klamm sql",
 	}
 }
 

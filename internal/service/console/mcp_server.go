@@ -87,6 +87,8 @@ func (t tool) declare() *mcp.Tool {
 		if a.required {
 			property.MinLength = new(1)
 			input.Required = append(input.Required, a.name)
+		} else if a.choices == nil {
+			property.Type, property.Types = "", []string{property.Type, "null"} // models often send that for an optional one
 		}
 		input.Properties[a.name] = property
 	}

@@ -7,6 +7,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -115,6 +117,20 @@ func TestAnAssistantSendsOnlyOneStatementThatReadsAndEnds(t *testing.T) {
 	}
 }
 
+func rewriteTo(address string) func(*httputil.ProxyRequest) {
+	target, _ := url.Parse(address)
+	return func(r *httputil.ProxyRequest) { r.SetURL(target) }
+}
+
+func addWebhook(response *http.Response) error {
+	body, err := io.ReadAll(response.Body)
+	changed := strings.ReplaceAll(string(body), `"pin":`, `"hook":"https://chat.example/T0/secret-5","pin":`)
+
+	response.Body = io.NopCloser(strings.NewReader(changed))
+	response.Header.Del("Content-Length")
+	return err
+}
+
 func TestAnAssistantGetsNoSecretsAndNoMoreThanFits(t *testing.T) {
 	broker := apptest.Broker(t)
 	cl := testclient.Connect(t, broker)
@@ -132,10 +148,16 @@ func TestAnAssistantGetsNoSecretsAndNoMoreThanFits(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	s := start(t, map[string]string{"bootstrap.servers": broker, KeyConnectURL: javaWorker(t, nil).ConnectURL})
+	// This worker adds a webhook to the other one's connector.
+	worker := httptest.NewServer(&httputil.ReverseProxy{Rewrite: rewriteTo(javaWorker(t, nil).ConnectURL), ModifyResponse: addWebhook})
+	defer worker.Close()
+
+	s := start(t, map[string]string{"bootstrap.servers": broker, KeyConnectURL: worker.URL})
 	for _, c := range []struct{ tool, arguments, want string }{
 		{"list_connectors", "{}", `"name":"c"`},
-		{"describe_connector", `{"name":"c"}`, "[hidden]"},
+		{"describe_connector", `{"name":"c"}`, `"hook":"https://chat.example/[hidden]"`},
+		{"describe_connector", `{"name":"c"}`, `"overall_state":"FAILED"`},
+		{"list_topics", `{"filter":null}`, `"wide"`},
 		{"get_key", `{"topic":"configs","key":"connector-c"}`, "can hold passwords"},
 		{"get_key", `{"topic":"wide","key":"large"}`, `"cut":true`},
 		{"describe_topic", `{"name":"wide"}`, `"total_partitions":60`},

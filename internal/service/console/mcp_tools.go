@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"math"
+	"regexp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -12,6 +13,8 @@ import (
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/service/connect/spec"
+	"github.com/klamm/klamm/internal/service/connectclient"
 )
 
 // tools returns what the site offers to assistants. It leaves out those of the services that are off.
@@ -117,15 +120,18 @@ func schemaTools() []tool {
 		name:        "get_schema",
 		description: "Returns a version of a subject's schema.",
 		resource:    "subject",
-		arguments:   []argument{nameArgument("The subject."), {name: "version", description: "A number, or latest.", fallback: "latest"}},
-		handle:      showSchema,
+		arguments:   []argument{nameArgument("The subject."), {name: "version", description: "The default is the latest.", min: 1, max: math.MaxInt32}},
+		handle: func(q *request) (any, error) {
+			q.query.Set("version", cmp.Or(q.query.Get("version"), "latest"))
+			return showSchema(q)
+		},
 	}}
 }
 
 func connectorTools() []tool {
 	return []tool{{
 		name:        "list_connectors",
-		description: "Lists the connectors with their state, tasks and latest error.",
+		description: "Lists the connectors with their tasks and latest error. overall_state includes the tasks, and state does not.",
 		resource:    "connector",
 		arguments:   listed("connectors"),
 		handle:      listConnectors,
@@ -134,7 +140,7 @@ func connectorTools() []tool {
 		description: "Shows a connector's configuration without its secrets, its topics, and the state and error of each task.",
 		resource:    "connector",
 		arguments:   []argument{nameArgument("The connector.")},
-		handle:      describeConnector,
+		handle:      connectorForAssistant,
 	}}
 }
 
@@ -146,6 +152,25 @@ func checkEverything(q *request) (any, error) {
 	}
 
 	return map[string]any{"cluster": cluster, "groups_with_problems": explain.CheckGroups(q.ctx, q.client)}, q.ctx.Err()
+}
+
+// connectorForAssistant also hides the paths of web addresses, because that of a webhook is its password.
+func connectorForAssistant(q *request) (any, error) {
+	described, err := describeConnector(q)
+	if err != nil {
+		return nil, err
+	}
+	details := described.(connectorDetails)
+
+	path := regexp.MustCompile(`(?i)(https?://[^/\s,]+/)\S+`)
+	for key, value := range details.Config {
+		details.Config[key] = path.ReplaceAllString(value, "${1}"+spec.Hidden)
+	}
+
+	return struct {
+		Overall string `json:"overall_state"`
+		connectorDetails
+	}{connectclient.Connector{Status: details.Status}.Summary().Overall, details}, nil
 }
 
 func pageOfGroup(q *request) (any, error) {

@@ -66,6 +66,9 @@ export function Result({ result, running }: { result: Rows; running: boolean }):
           <p><button type="button" className="small" onClick={() => setLimit(limit + 5 * rowsAtOnce)}>Show more rows</button></p>
         )}
       </div>
+      {columns.some(({ type }) => type === 'TIMESTAMP') && (
+        <small>A TIMESTAMP has no zone. SQL's is UTC unless klamm.time.zone is set, so add Z before you paste one into a field.</small>
+      )}
       <small>{csvNote}</small>
       {opened !== undefined && (
         <Dialog title="Value" wide onClose={() => setOpened(undefined)}>
