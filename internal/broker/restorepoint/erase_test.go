@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/erasures"
 	"github.com/klamm/klamm/internal/client/erasures/copies"
+	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/protocol/erasing"
 	"github.com/klamm/klamm/internal/protocol/points"
@@ -39,7 +40,7 @@ func (w *world) erase(topic string, s erasures.Selection) (request string) {
 
 var (
 	byKey   = erasures.Selection{Keys: []string{"s"}}
-	byValue = erasures.Selection{Filter: func(r *kgo.Record) bool { return bytes.Contains(r.Value, []byte(secret)) }}
+	byValue = erasures.Selection{Filter: func(r *records.Decoded) bool { return bytes.Contains(r.Value, []byte(secret)) }}
 )
 
 func (w *world) awaitErased() {
