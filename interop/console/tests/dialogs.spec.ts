@@ -127,12 +127,12 @@ const deadLetter = JSON.stringify({
 
 const ofGroups: Use[] = [
   {
-    source: 'groups/Seek', path: '/groups/billing', button: 'Move offsets',
+    source: 'groups/MoveDialog', path: '/groups/billing', button: 'Move offsets',
     arrange: output('seq 9 | klamm produce bills; klamm group seek billing --to bills:0=2 --apply'),
     fill: { 'Move to': { option: 'The end' } }, state: lag('billing'),
   },
   {
-    source: 'groups/Seek', path: '', button: 'Undo', state: lag('billing'),
+    source: 'groups/MoveDialog', path: '', button: 'Undo', state: lag('billing'),
     arrange: async (klamm, page) => {
       await page.goto(`${klamm.url}/groups/billing`);
       await page.getByRole('button', { name: 'Move offsets' }).click();

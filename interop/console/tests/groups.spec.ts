@@ -55,6 +55,7 @@ test('a group that lags is explained, moved and moved back', { tag: '@kafka' }, 
   await page.getByRole('link', { name: 'injected' }).click();
   klamm.shell(command);
   expect(lag(klamm, group)).toBe(0);
+  await expect(page.getByText('· 0 records behind')).toBeVisible(); // or the dialog would begin with the old offsets
 
   await page.getByRole('button', { name: 'Delete' }).click();
   await dialog.getByRole('button', { name: 'Delete group' }).click();
