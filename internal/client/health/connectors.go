@@ -142,7 +142,7 @@ func (c *connectorFacts) askWorker(ctx context.Context, cl *client.Client) error
 			Tasks     []jobState
 		}
 	}
-	if err := askService(ctx, cl.Config.HTTPClient(), c.url+"/connectors?expand=status", "", &all); err != nil {
+	if err := askService(ctx, cl.Config.HTTPClient(), "Connect worker", c.url+"/connectors?expand=status", "", &all); err != nil {
 		return err
 	}
 

@@ -3,11 +3,13 @@ package health
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
 
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/process/budget"
@@ -29,8 +31,13 @@ const (
 // maxListBytes limits a service's list of connectors or queries.
 const maxListBytes = 16 << 20
 
-// askService parses the answer to a GET, or to a POST if there is a body.
-func askService(ctx context.Context, web *http.Client, url, body string, answer any) error {
+// askSQL sends a statement to the SQL server at url.
+func askSQL(ctx context.Context, web *http.Client, url, statement string, answer any) error {
+	return askService(ctx, web, "SQL server", url+"/ksql", fmt.Sprintf(`{"ksql":%q}`, statement), answer)
+}
+
+// askService parses the answer to a GET, or to a POST if there is a body. Its errors name the service.
+func askService(ctx context.Context, web *http.Client, service, url, body string, answer any) error {
 	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 
@@ -44,20 +51,31 @@ func askService(ctx context.Context, web *http.Client, url, body string, answer 
 	}
 	request.Header.Set("Content-Type", "application/json")
 
+	address := request.URL.Scheme + "://" + request.URL.Host
 	response, err := web.Do(request)
 	if err != nil {
-		return err
+		return &failure.Error{Code: failure.CodeUnreachable, What: "no " + service + " answers at " + address, Why: ErrorText(err)}
 	}
 	defer response.Body.Close()
+
+	unusable := func(err error) error {
+		return failure.Wrap(err, "cannot use the answer of the %s at %s", service, address)
+	}
 	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("it answers with HTTP status %s", response.Status)
+		return unusable(fmt.Errorf("it answers with HTTP status %s", response.Status))
 	}
 
-	data, err := text.ReadAllBytes(budget.FromContext(ctx).Response("the answer of a service", response.Body), maxListBytes)
-	if err != nil {
+	data, err := text.ReadAllBytes(budget.FromContext(ctx).Response("the answer of the "+service, response.Body), maxListBytes)
+	if errors.As(err, new(*budget.ExceededError)) { // callers ask for its type
 		return err
 	}
-	return json.Unmarshal(data, answer)
+	if err == nil {
+		err = json.Unmarshal(data, answer)
+	}
+	if err != nil {
+		return unusable(err)
+	}
+	return nil
 }
 
 // noneFailed is the detail for a number of connectors or queries that work, apart from the paused ones.

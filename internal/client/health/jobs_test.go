@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/klamm/klamm/internal/client"
@@ -44,6 +45,21 @@ func TestAFailedConnectorOrQueryIsAProblemThatNoRestartWaitsFor(t *testing.T) {
 	} {
 		if len(got) != 1 || got[0].Status+": "+got[0].Detail != want || len(got.OfNodes()) > 0 {
 			t.Errorf("%+v is not %q", got, want)
+		}
+	}
+}
+
+func TestTheErrorsOfAListNameItsService(t *testing.T) {
+	for want, handler := range map[string]http.HandlerFunc{
+		"no SQL server answers at ":                   func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
+		"cannot use the answer of the SQL server at ": http.NotFound,
+	} {
+		server := httptest.NewServer(handler)
+		_, err := ListViews(t.Context(), server.Client(), server.URL)
+		server.Close()
+
+		if err == nil || !strings.HasPrefix(err.Error(), want+server.URL) {
+			t.Errorf("got %v, want %q", err, want)
 		}
 	}
 }

@@ -144,7 +144,7 @@ type QueryDescription struct {
 // DescribeQueries is ListQueries with details.
 func DescribeQueries(ctx context.Context, web *http.Client, url string) ([]QueryDescription, error) {
 	var answers []struct{ QueryDescriptions []QueryDescription }
-	if err := askService(ctx, web, url+"/ksql", `{"ksql":"SHOW QUERIES EXTENDED;"}`, &answers); err != nil || len(answers) == 0 {
+	if err := askSQL(ctx, web, url, "SHOW QUERIES EXTENDED;", &answers); err != nil || len(answers) == 0 {
 		return nil, err
 	}
 
@@ -154,7 +154,7 @@ func DescribeQueries(ctx context.Context, web *http.Client, url string) ([]Query
 // ListQueries asks a SQL server for its persistent queries.
 func ListQueries(ctx context.Context, web *http.Client, url string) ([]Query, error) {
 	var answers []struct{ Queries []Query }
-	if err := askService(ctx, web, url+"/ksql", `{"ksql":"SHOW QUERIES;"}`, &answers); err != nil || len(answers) == 0 {
+	if err := askSQL(ctx, web, url, "SHOW QUERIES;", &answers); err != nil || len(answers) == 0 {
 		return nil, err
 	}
 

@@ -41,7 +41,7 @@ type ViewDescription struct {
 // ListViews asks a SQL server for its views.
 func ListViews(ctx context.Context, web *http.Client, url string) ([]ViewDescription, error) {
 	var answers []struct{ Views []ViewDescription }
-	if err := askService(ctx, web, url+"/ksql", `{"ksql":"SHOW VIEWS;"}`, &answers); err != nil || len(answers) == 0 {
+	if err := askSQL(ctx, web, url, "SHOW VIEWS;", &answers); err != nil || len(answers) == 0 {
 		return nil, err
 	}
 

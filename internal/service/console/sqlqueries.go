@@ -2,8 +2,6 @@ package console
 
 import (
 	"cmp"
-	"errors"
-	neturl "net/url"
 	"slices"
 	"strings"
 
@@ -107,10 +105,6 @@ func allViews(q *request) ([]viewRow, error) {
 	}
 
 	all, err := health.ListViews(q.ctx, web, url)
-	if _, isUnsent := errors.AsType[*neturl.Error](err); isUnsent {
-		return nil, &failure.Error{Code: failure.CodeUnreachable, What: "no SQL server answers at " + url, Why: err.Error()}
-	}
-
 	return client.Map(all, func(v health.ViewDescription) viewRow {
 		version := versionOf(v.Name, v.Statement, v.QueryID)
 		v.Statement = inOneLine(v.Statement)
