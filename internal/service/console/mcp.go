@@ -29,7 +29,8 @@ type caller struct {
 
 type callerKey struct{}
 
-// ServeMCP offers the tools of /mcp to one assistant, with the credentials in env, until its input or ctx ends.
+// ServeMCP offers the tools of /mcp to one assistant, with the credentials in env, until ctx ends, or its input has ended
+// and its calls are answered.
 func ServeMCP(ctx context.Context, o Options, env service.Env, in io.Reader, out io.Writer) error {
 	s, err := openSite(o, env, nil)
 	if err != nil {
@@ -41,20 +42,16 @@ func ServeMCP(ctx context.Context, o Options, env service.Env, in io.Reader, out
 	own.user = own.config.User()
 	own.config.Name = "klamm-mcp"
 
-	origin := (&http.Request{RemoteAddr: "stdin", Header: http.Header{}}).WithContext(ctx)
-	transport := &mcp.IOTransport{Reader: io.NopCloser(in), Writer: unclosed{out}, MaxLineLength: maxCallBytes}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 
-	err = s.newMCPServer().Run(context.WithValue(ctx, callerKey{}, caller{own, origin}), transport)
+	origin := (&http.Request{RemoteAddr: "stdin", Header: http.Header{}}).WithContext(ctx)
+	err = s.newMCPServer().Run(context.WithValue(ctx, callerKey{}, caller{own, origin}), newPipeTransport(ctx, in, out))
 	if ctx.Err() != nil || errors.Is(err, io.EOF) {
 		return nil
 	}
 	return err
 }
-
-// unclosed keeps the library from closing a writer that belongs to the caller of ServeMCP.
-type unclosed struct{ io.Writer }
-
-func (unclosed) Close() error { return nil }
 
 // newMCPHandler serves mcpPath. It keeps no state between requests, so each has its own credentials, and any console behind a
 // load balancer can answer it.
