@@ -168,6 +168,31 @@ func TestSecretsAreNeverShown(t *testing.T) {
 	w.want(configRequest("copy", "Sink", "topics=in", "pin=[hidden]"), "400", "send the secret itself")
 }
 
+func TestTheURLOfAWebhookShowsOnlyItsHost(t *testing.T) {
+	const hook = "https://hooks.example/services/T/B/s3cret"
+
+	seen := &syncBuffer{}
+	c := newCluster(t, sink{put: func(env sdk.SinkEnv, _ []sdk.Record) error {
+		_, _ = io.WriteString(seen, env.Config.String("url")+";"+env.Config.String("pin"))
+		return errors.New("cannot post to " + env.Config.String("url"))
+	}})
+	c.produce("in", "=a")
+	w := c.start()
+
+	shown := w.want(configRequest("s", "Sink", "topics=in", "url="+hook), "201")
+	shown += w.await("GET /connectors/s/status", "cannot post to https://hooks.example/[hidden]")
+	shown += w.do("GET /connectors/s/tasks") + w.do("GET /connectors?expand=info&expand=status") + w.log.String()
+	if strings.Contains(shown, "s3cret") {
+		t.Errorf("a secret in %s", shown)
+	}
+
+	// The stored path stays, but never goes to another host.
+	config := w.want("GET /connectors/s/config", `"url":"https://hooks.example/[hidden]"`)[4:]
+	w.want("PUT /connectors/s/config "+strings.Replace(config, "hooks.", "other.", 1), "400", "send the secret itself")
+	w.want("PUT /connectors/s/config "+strings.Replace(config, "{", `{"pin":"edited",`, 1), "200")
+	seen.await(t, hook+";edited")
+}
+
 func TestBadRequestsAreRefused(t *testing.T) {
 	w := newCluster(t, sink{}).start("connector.client.config.override.policy=Principal")
 	for line, want := range map[string]string{

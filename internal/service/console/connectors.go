@@ -92,11 +92,19 @@ func describeConnector(q *request) (any, error) {
 		notes = append(notes, "it is unknown which topics the connector uses: "+mask.Scrub(err.Error(), info.Config))
 	}
 
-	return connectorDetails{status, mask.Redact(info.Config), topics, stored.version(), notes}, nil
+	return connectorDetails{
+		Status:  status,
+		Overall: connectclient.Connector{Status: status}.Summary().Overall,
+		Config:  mask.Redact(info.Config),
+		Topics:  topics,
+		Version: stored.version(),
+		Notes:   notes,
+	}, nil
 }
 
 type connectorDetails struct {
 	herder.Status
+	Overall string            `json:"overall_state"`
 	Config  map[string]string `json:"config"`
 	Topics  []string          `json:"topics"`
 	Version string            `json:"version"`

@@ -97,7 +97,8 @@ func (d *connectorDraft) scrub(err error) error {
 		return nil
 	}
 	f := failure.From(err)
-	if f.Why = d.mask.Scrub(f.Why, d.config); f.Code == failure.CodeExists {
+	f.Why = d.mask.Scrub(f.Why, d.config)
+	if f.Code == failure.CodeExists {
 		f.Try = "another name, or edit that connector"
 	}
 	return f

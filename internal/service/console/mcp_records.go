@@ -57,7 +57,7 @@ func getKey(q *request) (any, error) {
 	shown := []preview{}
 	for _, r := range found {
 		p := s.decoder.preview(r, maxToolValueBytes)
-		p.Headers = s.decoder.detail(r).Headers
+		p.Headers = headersOf(r)
 		s.countUndecoded(r, p.fault)
 		shown = append(shown, p)
 	}

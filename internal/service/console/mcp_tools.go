@@ -3,18 +3,13 @@ package console
 import (
 	"cmp"
 	"math"
-	"regexp"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/explain"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/data/registryclient"
-	"github.com/klamm/klamm/internal/service/connect/spec"
-	"github.com/klamm/klamm/internal/service/connectclient"
 )
 
 // tools returns what the site offers to assistants. It leaves out those of the services that are off.
@@ -140,7 +135,7 @@ func connectorTools() []tool {
 		description: "Shows a connector's configuration without its secrets, its topics, and the state and error of each task.",
 		resource:    "connector",
 		arguments:   []argument{nameArgument("The connector.")},
-		handle:      connectorForAssistant,
+		handle:      describeConnector,
 	}}
 }
 
@@ -152,25 +147,6 @@ func checkEverything(q *request) (any, error) {
 	}
 
 	return map[string]any{"cluster": cluster, "groups_with_problems": explain.CheckGroups(q.ctx, q.client)}, q.ctx.Err()
-}
-
-// connectorForAssistant also hides the paths of web addresses, because that of a webhook is its password.
-func connectorForAssistant(q *request) (any, error) {
-	described, err := describeConnector(q)
-	if err != nil {
-		return nil, err
-	}
-	details := described.(connectorDetails)
-
-	path := regexp.MustCompile(`(?i)(https?://[^/\s,]+/)\S+`)
-	for key, value := range details.Config {
-		details.Config[key] = path.ReplaceAllString(value, "${1}"+spec.Hidden)
-	}
-
-	return struct {
-		Overall string `json:"overall_state"`
-		connectorDetails
-	}{connectclient.Connector{Status: details.Status}.Summary().Overall, details}, nil
 }
 
 func pageOfGroup(q *request) (any, error) {
@@ -196,7 +172,7 @@ func pageOfTopic(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	found := topics.Describe(q.ctx, q.client, []kadm.TopicDetail{t}, q.client.Now(), 0, false)[0]
+	found := q.descriptionOf(t)
 
 	result := struct {
 		topics.Description

@@ -81,12 +81,17 @@ func (d *recordDecoder) preview(r *kgo.Record, limit int, columns ...string) pre
 
 // detail is like preview, for the side panel.
 func (d *recordDecoder) detail(r *kgo.Record) preview {
-	const headerBytes = 8 << 10
 	p := d.preview(r, detailBytes)
-	for _, h := range r.Headers[:min(len(r.Headers), maxHeaders)] {
-		p.Headers = append(p.Headers, headerPreview{excerptOf(append([]byte{}, h.Key...), headerBytes), excerptOf(h.Value, headerBytes)})
-	}
+	p.Headers = headersOf(r)
 	return p
+}
+
+func headersOf(r *kgo.Record) (shown []headerPreview) {
+	const headerBytes = 8 << 10
+	for _, h := range r.Headers[:min(len(r.Headers), maxHeaders)] {
+		shown = append(shown, headerPreview{excerptOf(append([]byte{}, h.Key...), headerBytes), excerptOf(h.Value, headerBytes)})
+	}
+	return shown
 }
 
 func excerptOf(data []byte, limit int) *excerpt {

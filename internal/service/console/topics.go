@@ -128,22 +128,28 @@ func describeTopic(q *request) (any, error) {
 		ClosedTabs []string `json:"closed_tabs"`
 	}
 	delayed, _ := delays.Among(q.ctx, q.client, kadm.TopicDetails{t.Topic: t}) // the page is useful without it
-	describe := func() topics.Description {
-		return topics.Describe(q.ctx, q.client, []kadm.TopicDetail{t}, q.client.Now(), 0, false)[0]
-	}
-	p := page{Description: describe(), Version: topicVersion(t), IsDelayTopic: len(delayed) > 0}
-
-	hasLeader := func(index int32) bool { return t.Partitions[index].Leader >= 0 }
-	if slices.ContainsFunc(p.Unread, hasLeader) {
-		client.DropLeaders(q.client.Stranded(q.ctx), t)
-		p.Description = describe()
-	}
-
+	p := page{Description: q.descriptionOf(t), Version: topicVersion(t), IsDelayTopic: len(delayed) > 0}
 	if decode.IsInternal(t.Topic) {
 		p.Format = decode.Internal
 	}
 	p.ClosedTabs = q.closed(topicTabs(), target{name: t.Topic})
 	return p, nil
+}
+
+// descriptionOf describes a topic. A leader that is down counts as none, even if no controller can say so.
+func (q *request) descriptionOf(t kadm.TopicDetail) topics.Description {
+	describe := func() topics.Description {
+		return topics.Describe(q.ctx, q.client, []kadm.TopicDetail{t}, q.client.Now(), 0, false)[0]
+	}
+
+	found := describe()
+	hasLeader := func(index int32) bool { return t.Partitions[index].Leader >= 0 }
+	if !slices.ContainsFunc(found.Unread, hasLeader) {
+		return found
+	}
+
+	client.DropLeaders(q.client.Stranded(q.ctx), t)
+	return describe()
 }
 
 // listReaders returns the groups of all types that have offsets in a topic, with only those offsets.

@@ -51,8 +51,11 @@ func In(key, value string) (secrets []string) {
 	if secretName().MatchString(key) {
 		secrets = append(secrets, value)
 	}
-	for _, s := range findParts(key, value) {
+	for _, s := range findPasswords(key, value) {
 		secrets = append(secrets, urlSpellings(value[s.start:s.end])...)
+	}
+	for _, s := range findWebhookPaths(key, value) {
+		secrets = append(secrets, pathSpellings(value, s)...)
 	}
 	return secrets
 }
@@ -62,11 +65,13 @@ func Redact(key, value string) string {
 	if secretName().MatchString(key) {
 		return HideUnlessReference(value)
 	}
-	return replaceSpans(value, findParts(key, value), HideUnlessReference)
+
+	parts := merge(append(findPasswords(key, value), findWebhookPaths(key, value)...))
+	return replaceSpans(value, parts, HideUnlessReference)
 }
 
-// findParts returns the secrets within a value, in order and without overlaps.
-func findParts(key, value string) []span {
+// findPasswords returns the passwords and tokens within a value, in order and without overlaps.
+func findPasswords(key, value string) []span {
 	return merge(append(findURLPasswords(value, addressName().MatchString(key)), findHeaderSecrets(key, value)...))
 }
 

@@ -2,6 +2,7 @@ package secrets
 
 import (
 	"cmp"
+	"iter"
 	"net/url"
 	"regexp"
 	"slices"
@@ -39,15 +40,25 @@ func findURLPasswords(text string, isAddress bool) (found []span) {
 		return nil
 	}
 
-	start := 0
-	for _, next := range append(urlPatterns().next.FindAllStringIndex(text, -1), []int{len(text)}) {
-		one := text[start:next[0]]
+	for start, one := range splitURLs(text) {
 		for _, s := range slices.Concat(findLogin(one, isAddress), findParameters(one)) {
 			found = append(found, span{start + s.start, start + s.end})
 		}
-		start = next[0]
 	}
 	return merge(found)
+}
+
+// splitURLs yields each URL of a list, with its position.
+func splitURLs(text string) iter.Seq2[int, string] {
+	return func(yield func(int, string) bool) {
+		start := 0
+		for _, next := range append(urlPatterns().next.FindAllStringIndex(text, -1), []int{len(text)}) {
+			if !yield(start, text[start:next[0]]) {
+				return
+			}
+			start = next[0]
+		}
+	}
 }
 
 // findLogin returns the password before the host, or a token that appears there on its own.

@@ -59,8 +59,8 @@ func TestTextWithoutAPasswordStaysAsItIs(t *testing.T) {
 		"http://one:1,http://two:2/a@b", "SELECT * FROM t WHERE (token=5)", "http://me:${env:P}@host?password=${file:/a:b}&n=1",
 		"http://${env:U}:${env:P}@host", "jdbc:mysql://host/db?allowPublicKeyRetrieval=true&bypass=1",
 	} {
-		raw := map[string]string{"connection.url": text}
-		if got := (Mask{}).Redact(raw)["connection.url"]; got != text {
+		raw := map[string]string{"schema.registry.url": text}
+		if got := (Mask{}).Redact(raw)["schema.registry.url"]; got != text {
 			t.Errorf("%s became %s", text, got)
 		}
 		if got := (Mask{}).Scrub(text, nil); got != text {

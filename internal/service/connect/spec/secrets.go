@@ -13,7 +13,8 @@ import (
 // Hidden replaces a secret in what users see.
 const Hidden = secrets.Hidden
 
-// Mask hides the secrets of a configuration: keys with the names of secrets, passwords in URLs, and the keys in Passwords.
+// Mask hides the secrets of a configuration: keys with the names of secrets, passwords in URLs, the paths of web addresses,
+// and the keys in Passwords.
 type Mask struct{ Passwords []connect.Key }
 
 // Redact returns a configuration without its secrets. References to config providers stay, since they only say where a secret is.

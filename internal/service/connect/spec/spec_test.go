@@ -107,8 +107,8 @@ func TestRedactHidesSecretsButNotReferences(t *testing.T) {
 		"value.converter.basic.auth.user.info me:x":       Hidden,
 		"connection.url jdbc:mysql://h/db?password=x&a=1": "jdbc:mysql://h/db?password=[hidden]&a=1",
 		"connection.url postgres://me:x@y@h:5432/db":      "postgres://me:[hidden]@h:5432/db",
-		"http.url https://h/a?access_token=x&n=1&sig=y":   "https://h/a?access_token=[hidden]&n=1&sig=[hidden]",
-		"http.url https://h/a?api-key=x&key=${key}":       "https://h/a?api-key=[hidden]&key=${key}",
+		"http.url https://h/?access_token=x&n=1&sig=y":    "https://h/?access_token=[hidden]&n=1&sig=[hidden]",
+		"http.url https://h/?api-key=x&key=${key}":        "https://h/?api-key=[hidden]&key=${key}",
 		"connection.url postgres://h:5432/db":             "postgres://h:5432/db",
 		"key.converter StringConverter":                   "StringConverter",
 	} {
