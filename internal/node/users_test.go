@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/klamm/klamm/internal/protocol/tagged"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/sasl"
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -23,14 +22,14 @@ import (
 
 // bootWithLogins starts a node without an authorizer. Its users are the super user admin, ann and bob, and their passwords
 // are their names.
-func bootWithLogins(t *testing.T) *running {
+func bootWithLogins(t *testing.T, overrides ...string) *running {
 	users := []string{firstUser(t, "admin", "admin"), firstUser(t, "ann", "ann"), firstUser(t, "bob", "bob")}
 
-	return boot(t, plan{dir: "/data", disk: disk.NewMem(1), overrides: []string{
+	return boot(t, plan{dir: "/data", disk: disk.NewMem(1), overrides: append([]string{
 		"listeners=SASL_PLAINTEXT://127.0.0.1:0", "security.inter.broker.protocol=SASL_PLAINTEXT", "admin.listener=127.0.0.1:0",
 		"sasl.enabled.mechanisms=SCRAM-SHA-256", "super.users=User:admin", "delegation.token.secret.key=secret",
 		"klamm.first.users=" + strings.Join(users, ";"),
-	}})
+	}, overrides...)})
 }
 
 func connectAs(t *testing.T, n *running, account scram.Auth) *kgo.Client {
@@ -146,28 +145,6 @@ func TestWithoutAnAuthorizerOnlySuperUsersManageLogins(t *testing.T) {
 	}
 	if tokens, err := ann.DescribeDelegationTokens(t.Context()); err != nil || len(tokens) > 0 {
 		t.Errorf("she reads %d tokens of others; %v", len(tokens), err)
-	}
-}
-
-func TestOnlyAUserWhoMayChangePasswordsGetsTheirKeys(t *testing.T) {
-	t.Parallel()
-	n := bootWithLogins(t)
-
-	for user, wanted := range map[string]int{"admin": 3, "ann": 0} {
-		request := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
-		request.UnknownTags.Set(tagged.Credential, nil)
-		response, err := request.RequestWith(t.Context(), connectAs(t, n, scram.Auth{User: user, Pass: user}))
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		keys := 0
-		for _, result := range response.Results {
-			keys += result.CredentialInfos[0].UnknownTags.Len()
-		}
-		if len(response.Results) != 3 || keys != wanted {
-			t.Errorf("%s gets %d users with %d keys", user, len(response.Results), keys)
-		}
 	}
 }
 

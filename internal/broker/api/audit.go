@@ -129,13 +129,16 @@ type auditedCall struct {
 }
 
 func (a *auditor) begin(c *rpc.Call, before changes.Cluster, request wire.Message) auditedCall {
-	caller := audit.Caller{
+	return auditedCall{log: a.log, caller: callerOf(c), before: before, request: request}
+}
+
+func callerOf(c *rpc.Call) audit.Caller {
+	return audit.Caller{
 		Principal: c.Conn.Principal.String(),
 		Person:    c.Conn.Login.Person(),
 		Remote:    fmt.Sprint(c.Conn.Remote),
 		ClientID:  strings.Clone(c.Header.ClientID),
 	}
-	return auditedCall{log: a.log, caller: caller, before: before, request: request}
 }
 
 func (c auditedCall) end(response wire.Message) {

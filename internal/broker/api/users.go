@@ -55,8 +55,8 @@ func (api *userAPIs) alterUserScramCredentials(ctx context.Context, c *rpc.Call,
 	return a
 }
 
-// describeUserScramCredentials tells which users have passwords. It adds their salted keys only for a caller who asks for
-// them, and who could replace every password anyway.
+// describeUserScramCredentials tells which users have passwords. It adds their salted keys for a caller who asks for them, and
+// may read them.
 func (api *userAPIs) describeUserScramCredentials(c *rpc.Call, q *wire.DescribeUserScramCredentialsRequest, r *rpc.Reply) wire.Message {
 	if tooMany(r, len(q.Users)) {
 		return nil
@@ -70,8 +70,7 @@ func (api *userAPIs) describeUserScramCredentials(c *rpc.Call, q *wire.DescribeU
 		return a
 	}
 
-	_, withKeys := q.Tags.Field(tagged.Credential)
-	withKeys = withKeys && api.managesLogins(c) && api.allowed(c, auth.Alter, auth.Cluster, auth.ClusterName)
+	keys := api.beginDisclosure(c, q)
 
 	type result = wire.DescribeUserScramCredentialsResponseDescribeUserScramCredentialsResult
 	found := map[string]*result{}
@@ -83,9 +82,9 @@ func (api *userAPIs) describeUserScramCredentials(c *rpc.Call, q *wire.DescribeU
 		}
 
 		info := wire.DescribeUserScramCredentialsResponseCredentialInfo{Mechanism: s.Mechanism, Iterations: s.Iterations}
-		if withKeys {
-			keys := scram.Credential{Salt: s.Salt, StoredKey: s.StoredKey, ServerKey: s.ServerKey}
-			info.Tags = wire.OneTag(tagged.Credential, keys.Encode())
+		if keys != nil {
+			stored := scram.Credential{Salt: s.Salt, StoredKey: s.StoredKey, ServerKey: s.ServerKey, Iterations: int(s.Iterations)}
+			info.Tags = wire.OneTag(tagged.Credential, keys.field(s.Name, scram.Mechanism(s.Mechanism), stored))
 		}
 		found[s.Name].CredentialInfos = append(found[s.Name].CredentialInfos, info)
 	}
@@ -113,6 +112,9 @@ func (api *userAPIs) describeUserScramCredentials(c *rpc.Call, q *wire.DescribeU
 	}
 	for _, name := range names {
 		a.Results = append(a.Results, *found[name])
+		if keys != nil && found[name].ErrorCode == 0 {
+			keys.audit(name)
+		}
 	}
 	return a
 }

@@ -112,7 +112,7 @@ func OfService(logger *slog.Logger) Log {
 // Change logs a request for a change.
 func (l Log) Change(e Entry) { l.write("a change was requested", e, "event", "audit_change") }
 
-// Access logs a login, a logout or an export.
+// Access logs a login, a logout, an export, or another read that is audited.
 func (l Log) Access(e Entry) { l.write("access was requested", e, "event", "audit_access") }
 
 // Refusal logs a right that was lacking.

@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"crypto/sha512"
 	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash"
@@ -32,6 +33,8 @@ const (
 	MostIterations = 16384
 	// SaltBytes is the length of the salts that this package makes.
 	SaltBytes = 25
+	// FingerprintBytes is the length of a Fingerprint, which is shorter than any encoded credential.
+	FingerprintBytes = 16
 )
 
 // String returns the mechanism's name.
@@ -84,6 +87,15 @@ type Credential struct {
 
 // Encode returns the two keys, followed by the salt.
 func (c Credential) Encode() []byte { return slices.Concat(c.StoredKey, c.ServerKey, c.Salt) }
+
+// Fingerprint identifies a credential. It lets its holder test guesses of the password, so it is as secret as the keys.
+type Fingerprint [FingerprintBytes]byte
+
+// Fingerprint returns the start of the SHA-256 hash of the iterations, as four bytes, and of what Encode returns.
+func (c Credential) Fingerprint() Fingerprint {
+	sum := sha256.Sum256(append(binary.BigEndian.AppendUint32(nil, uint32(c.Iterations)), c.Encode()...))
+	return Fingerprint(sum[:FingerprintBytes])
+}
 
 // DecodeCredential is the inverse of Credential.Encode. It reports false for an unknown mechanism, or too few bytes.
 func (m Mechanism) DecodeCredential(encoded []byte, iterations int) (c Credential, ok bool) {

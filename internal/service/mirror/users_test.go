@@ -106,6 +106,32 @@ func TestAStandbysUsersFollowThePrimary(t *testing.T) {
 	})
 }
 
+func TestAStandbyReadsEachKeyOnce(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.new.offerLogins()
+		f.old.setPassword("alice", scram.SHA256, "first")
+		f.old.setPassword("bob", scram.SHA256, "first")
+		f.billedStandby()
+		f.new.awaitLogin("alice", scram.SHA256, "first", true)
+
+		time.Sleep(2 * time.Minute)
+		f.old.setPassword("alice", scram.SHA256, "second")
+		f.new.awaitLogin("alice", scram.SHA256, "second", true)
+		time.Sleep(2 * time.Minute)
+
+		for _, c := range []*cluster{f.old, f.new} {
+			for id, n := range c.Nodes {
+				reads := func(user string) int {
+					return strings.Count(n.Log.String(), "name="+user+" detail=read the salted keys")
+				}
+				if reads("alice") != 2 || reads("bob") != 1 {
+					t.Errorf("node %d has audited %d reads of alice's keys, and %d of bob's", id, reads("alice"), reads("bob"))
+				}
+			}
+		}
+	})
+}
+
 func TestAStandbyWithoutAnAuthorizerGetsNoUsersThatACLsRestrict(t *testing.T) {
 	inBubble(t, 1, func(t *testing.T, f *fixture) {
 		f.old.KillAll()

@@ -82,6 +82,7 @@ type Reconciler struct {
 	failoverWaiting atomic.Pointer[map[string]string]
 	erasures        []*erasureFollower // of the source, and of the home
 	copyingCluster  chan struct{}      // full during syncCluster, which reads and writes the lists of copied ACLs and users
+	knownKeys       setup.KnownKeys    // belongs to syncCluster
 
 	// The rest belongs to the goroutine that polls.
 	mover         *offsets.Mover

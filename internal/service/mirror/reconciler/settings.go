@@ -89,7 +89,7 @@ func (r *Reconciler) syncUsers(ctx context.Context, link setup.Link) []mirrors.N
 	var copied []mirrors.Credential
 	r.Handle.View(func(m *mirrors.Stored) { copied = client.Deref(m.Users).Copied })
 
-	return link.SyncUsers(ctx, copied, func(list []mirrors.Credential) error {
+	return link.SyncUsers(ctx, &r.knownKeys, copied, func(list []mirrors.Credential) error {
 		return r.Handle.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
 			return []statelog.Record{m.PutUsers(&mirrors.Users{Copied: list})}
 		})

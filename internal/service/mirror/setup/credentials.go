@@ -38,38 +38,77 @@ func (c credential) equals(other credential) bool {
 	return c.mechanism == other.mechanism && c.Iterations == other.Iterations && bytes.Equal(c.Encode(), other.Encode())
 }
 
-// readCredentials returns those of a Klamm cluster, by user.
-func readCredentials(ctx context.Context, cl *client.Client) (map[string][]credential, error) {
+// KnownKeys has the salted keys that a mirror has last read in its two clusters. A broker audits each key that it reveals, so the
+// mirror asks only for those that have changed. The zero value has none. One goroutine may use it.
+type KnownKeys struct{ source, home clusterKeys }
+
+// sides returns the keys of a link's From and To.
+func (k *KnownKeys) sides(reversed bool) (from, to *clusterKeys) {
+	if reversed {
+		return &k.home, &k.source
+	}
+	return &k.source, &k.home
+}
+
+// clusterKeys has the keys of one cluster. The other one must not see their fingerprints.
+type clusterKeys struct {
+	known map[scram.Fingerprint]scram.Credential
+}
+
+// read returns the credentials of a Klamm cluster, by user.
+func (k *clusterKeys) read(ctx context.Context, cl *client.Client) (map[string][]credential, error) {
 	request := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
-	request.UnknownTags.Set(tagged.Credential, nil)
+	request.UnknownTags.Set(tagged.Credential, k.fingerprints())
 	response, err := client.Checked(request.RequestWith(ctx, cl))
 	if err != nil {
 		return nil, err
 	}
 
 	all := map[string][]credential{}
+	known := map[scram.Fingerprint]scram.Credential{}
 	for _, result := range response.Results {
 		if err := kerr.ErrorForCode(result.ErrorCode); err != nil {
 			return nil, err
 		}
 
 		for _, info := range result.CredentialInfos {
-			var encoded []byte
-			info.UnknownTags.Each(func(id uint32, value []byte) {
-				if id == tagged.Credential {
-					encoded = value
-				}
-			})
-
-			mechanism := scram.Mechanism(info.Mechanism)
-			keys, ok := mechanism.DecodeCredential(encoded, int(info.Iterations))
+			keys, ok := k.decode(info)
 			if !ok {
 				return nil, errHidden
 			}
-			all[result.User] = append(all[result.User], credential{Credential: keys, user: result.User, mechanism: mechanism})
+
+			known[keys.Fingerprint()] = keys
+			c := credential{Credential: keys, user: result.User, mechanism: scram.Mechanism(info.Mechanism)}
+			all[c.user] = append(all[c.user], c)
 		}
 	}
+
+	k.known = known
 	return all, nil
+}
+
+// fingerprints returns as many as fit into a request.
+func (k *clusterKeys) fingerprints() (list []byte) {
+	for fingerprint := range k.known {
+		list = append(list, fingerprint[:]...)
+	}
+	return list[:min(len(list), tagged.MaxQueryBytes)]
+}
+
+// decode returns the keys that a response has, or names by their fingerprint.
+func (k *clusterKeys) decode(info kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo) (scram.Credential, bool) {
+	var field []byte
+	info.UnknownTags.Each(func(id uint32, value []byte) {
+		if id == tagged.Credential {
+			field = value
+		}
+	})
+
+	if len(field) == scram.FingerprintBytes {
+		keys, ok := k.known[scram.Fingerprint(field)]
+		return keys, ok
+	}
+	return scram.Mechanism(info.Mechanism).DecodeCredential(field, int(info.Iterations))
 }
 
 // alterCredentials sets some credentials, and then deletes others, so that a user who changes mechanisms always has one. It

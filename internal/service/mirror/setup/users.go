@@ -19,17 +19,19 @@ import (
 //
 // copied are the credentials that the mirror has copied, in either direction. remember stores a new list before any change.
 // The notes only inform, because the verdict names the users that are missing.
-func (l Link) SyncUsers(ctx context.Context, copied []mirrors.Credential, remember func([]mirrors.Credential) error,
+func (l Link) SyncUsers(ctx context.Context, known *KnownKeys, copied []mirrors.Credential, remember func([]mirrors.Credential) error,
 ) []mirrors.Note {
 	var n notes
-	if err := l.syncUsers(ctx, copied, remember); err != nil {
+	if err := l.syncUsers(ctx, known, copied, remember); err != nil {
 		n.inform(reconcile.KindUser, "", "", "users are not copied: %s", failure.Text(err))
 	}
 	return n
 }
 
-func (l Link) syncUsers(ctx context.Context, copied []mirrors.Credential, remember func([]mirrors.Credential) error) error {
-	from, err := readCredentials(ctx, l.From)
+func (l Link) syncUsers(ctx context.Context, known *KnownKeys, copied []mirrors.Credential, remember func([]mirrors.Credential) error,
+) error {
+	fromKeys, toKeys := known.sides(l.Reversed)
+	from, err := fromKeys.read(ctx, l.From)
 	if len(from)+len(copied) == 0 && err == nil {
 		return nil
 	}
@@ -45,7 +47,7 @@ func (l Link) syncUsers(ctx context.Context, copied []mirrors.Credential, rememb
 		return fmt.Errorf("in %s, %w", source, err)
 	}
 
-	to, err := readCredentials(ctx, l.To)
+	to, err := toKeys.read(ctx, l.To)
 	if err != nil {
 		return fmt.Errorf("in %s, %w", destination, err)
 	}
