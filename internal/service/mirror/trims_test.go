@@ -121,6 +121,90 @@ func TestATrimPastAStandbysCopyHoldsUpNoGroup(t *testing.T) {
 	}
 }
 
+func TestAStandbyCountsEachOffsetThatItSkipsOnce(t *testing.T) {
+	for _, c := range []struct{ copied, start int64 }{{1, 6}, {1, 8}, {0, 6}, {0, 8}} { // the original ends at 8
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+			inBubble(t, 1, func(t *testing.T, f *fixture) {
+				f.old.CreateTopic(t, "logs", 1, 1)
+				f.old.mustWrite("logs", 0, numbered("a", int(c.copied))...)
+				s := f.billedStandby()
+				f.caughtUp()
+				f.awaitCut()
+				s.kill()
+
+				f.old.mustWrite("logs", 0, numbered("b", int(8-c.copied))...)
+				f.old.trim("logs", c.start)
+
+				skipped := c.start - c.copied
+				note := fmt.Sprintf("deleted %d offsets before they were copied", skipped)
+				for _, counted := range []int64{skipped, 0} {
+					s := f.start()
+					f.awaitCut()
+					if d := f.caughtUp(); len(d.Notes) != 1 || !strings.Contains(d.Notes[0].What, note) {
+						t.Errorf("the notes are %v, want %q", d.Notes, note)
+					}
+					if got := f.skippedBy(s); got != counted {
+						t.Errorf("the metric is %d, want %d", got, counted)
+					}
+					s.kill()
+				}
+			})
+		})
+	}
+}
+
+// skippedBy returns how many skipped offsets the metrics of an instance count.
+func (f *fixture) skippedBy(s *instance) int64 {
+	families, err := s.metrics.Gather()
+	f.check(err)
+
+	for _, family := range families {
+		if family.GetName() == "klamm_mirror_skipped_offsets_total" {
+			return int64(family.Metric[0].GetCounter().GetValue())
+		}
+	}
+	return 0
+}
+
+func TestATrimPastAPlainMirrorsCopyStopsNoOtherTopic(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		for _, topic := range []string{"orders", "logs"} {
+			f.old.CreateTopic(t, topic, 1, 1)
+			f.old.mustWrite(topic, 0, numbered("a", 3)...)
+		}
+		f.old.commit("billing", "orders", 2)
+
+		s := f.start()
+		f.create()
+		f.caughtUp()
+		f.awaitGroup("billing", mirrors.GroupReady)
+		s.kill()
+
+		f.old.mustWrite("logs", 0, numbered("b", 5)...)
+		f.old.trim("logs", 6)
+		f.start()
+		d := f.awaitProblem("deleted offsets 3 to 5 before they were copied")
+		if try := d.Problems()[0].Try; !strings.Contains(try, "klamm mirror resync "+name+" logs") {
+			t.Errorf("the remedy is %q", try)
+		}
+
+		f.old.mustWrite("orders", 0, numbered("b", 5)...)
+		f.old.commit("billing", "orders", 7)
+		f.await("the other topic is copied", func(*mirrors.Description) bool { return len(f.new.read("orders", 0, true)) == 8 })
+
+		// The group may have written its results to logs, so it would skip work after a failover.
+		f.await("the group names the remedy", func(d *mirrors.Description) bool {
+			return strings.Contains(fmt.Sprint(d.Groups), "klamm mirror resync "+name+" logs")
+		})
+		if at := f.new.offset("billing", "orders"); at != 2 {
+			t.Errorf("the group is at offset %d", at)
+		}
+
+		f.take(mirrors.Resync, "logs")
+		f.await("the offsets follow", func(*mirrors.Description) bool { return f.new.offset("billing", "orders") == 7 })
+	})
+}
+
 func TestATrimStopsAStandbysCopyThatAGroupIsReading(t *testing.T) {
 	inBubble(t, 1, func(t *testing.T, f *fixture) {
 		f.billedStandby().kill()

@@ -253,7 +253,7 @@ func (l *locator) checkBounds(ctx context.Context) layout.Answers[int64] {
 			p.fail(reading(cmp.Or(start.Err, end.Err)))
 		case p.next < start.Value:
 			// An empty copy has nothing to note, and a first copy of thousands of topics should not describe each.
-			if p.end > 0 || p.record.Whole || !p.topic.Since.IsZero() {
+			if p.end > 0 || !p.isFirstCopy() {
 				p.fail(l.checkSkip(ctx, p, start.Value))
 			}
 			p.fail(p.checkEnd(end.Value))

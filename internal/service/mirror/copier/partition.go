@@ -93,6 +93,9 @@ func newPartition(id mirrors.PartitionID, t *mirrors.Topic, reversed bool) *part
 	return p
 }
 
+// isFirstCopy reports whether the copy has never had all records of the original.
+func (p *partition) isFirstCopy() bool { return !p.record.Whole && p.topic.Since.IsZero() }
+
 // rewrites reports whether the copy cannot keep offsets, and gets only the committed records.
 func (p *partition) rewrites() bool { return p.topic.Producer != nil }
 

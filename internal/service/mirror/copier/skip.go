@@ -24,7 +24,7 @@ func (l *locator) checkSkip(ctx context.Context, p *partition, start int64) erro
 	p.skipsFinished = config.selfTrims
 
 	switch {
-	case !p.record.Whole && p.topic.Since.IsZero(), config.selfTrims:
+	case p.isFirstCopy(), config.selfTrims:
 		return nil
 	case err != nil:
 		return reading(err)
@@ -54,10 +54,11 @@ func (l *locator) findReaders(ctx context.Context) (map[string]string, error) {
 	return offsets.Readers(ctx, l.To, topics)
 }
 
-// noteSkip counts and returns the offsets that the original has deleted before they were copied. An empty copy misses none.
+// noteSkip counts and returns the offsets that the original has deleted before they were copied. A first copy that is still
+// empty misses none.
 func (l *lane) noteSkip(p *partition) int64 {
 	skipped := p.next - max(p.position, p.record.SkippedTo)
-	if skipped <= 0 || p.position == 0 {
+	if skipped <= 0 || p.position == 0 && p.isFirstCopy() {
 		return 0
 	}
 

@@ -202,7 +202,8 @@ func (r *Reconciler) incomplete(checkpoint *groupCheckpoint, v *clusterView, toH
 		switch original, _ := v.sides(name); {
 		case original.lost(name): // nobody can miss its records
 		case stopped[name]:
-			reasons[name] = "its offsets wait for topic " + name + ", which has stopped"
+			reasons[name] = fmt.Sprintf("its offsets wait for topic %[2]s, which has stopped; "+
+				"klamm mirror resync %[1]s %[2]s copies it again", r.Handle.Name, name)
 		case len(ids) == 0:
 			reasons[name] = "its offsets wait for topic " + name + ", which cannot be described"
 		default:
