@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,19 +30,27 @@ type pair struct {
 	from, to *reconcile.State
 	// suited has the source's topics with the replicas that they get in the destination.
 	suited map[string]reconcile.Topic
+	// backupScope asks the destination when it is first called.
+	backupScope func() (string, error)
 }
 
 func (l Link) readTopics(ctx context.Context, selected func(string) bool) pair {
 	from := reconcile.Read(ctx, l.From, reconcile.Scope{Topics: selected, Undescribed: true})
 	to := reconcile.Read(ctx, l.To, reconcile.Scope{Topics: reconcile.Named(slices.Collect(maps.Keys(from.Topics)))})
 	translateTopics(from)
-	return pair{Link: l, from: from, to: to, suited: from.For(to).Topics}
+
+	backupScope := sync.OnceValues(func() (string, error) { return readBackupScope(ctx, l.To) })
+	return pair{Link: l, from: from, to: to, suited: from.For(to).Topics, backupScope: backupScope}
 }
 
 // want returns the settings that the copy of a topic should have, without the keys of a mirror topic.
 func (p pair) want(name string, inherited reconcile.Values) reconcile.Topic {
 	t := p.suited[name]
 	t.Configs = wantedConfigs(p.from, name, inherited)
+	if needed, _ := p.needsInclude(name); needed { // wantExisting reports an error
+		t.Configs[points.KeyInclude] = "true"
+	}
+
 	p.override(name, t.Configs)
 	return t
 }
@@ -331,6 +340,11 @@ func (p pair) wantExisting(name string, n *notes) reconcile.Topic {
 	}
 
 	p.noteFewerReplicas(name, n)
+
+	if _, err := p.needsInclude(name); err != nil {
+		n.inform(reconcile.KindTopic, name, "grant the mirror's user describe-configs on the cluster in "+destination,
+			"it is unknown whether backups include its copy, which is not tiered: %s", failure.Text(err))
+	}
 
 	if t.Configs[keyTimestampType] == "LogAppendTime" && !p.Keeps {
 		n.inform(reconcile.KindTopic, name, "", "it has %s=LogAppendTime, so %s gives each record the time of its copy",
