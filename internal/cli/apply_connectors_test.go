@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -93,4 +95,24 @@ func TestApplyNamesTheSetThatAConnectorNeeds(t *testing.T) {
   lake:
     config: {connector.class: org.apache.iceberg.connect.IcebergSinkConnector, topics: orders}
 `, "", "klamm connect plugins add iceberg")
+}
+
+func TestApplyKeepsAndComparesTheHiddenPathOfAWebhook(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer server.Close()
+
+	c := startDeclaredCluster(t)
+	c.run("topic create alerts")
+
+	withPath := func(path, tasks string) string {
+		return `connectors: {hook: {state: paused, config: {connector.class: io.aiven.kafka.connect.http.HttpSinkConnector,
+  topics: alerts, http.authorization.type: none, tasks.max: "` + tasks + `", http.url: "` + server.URL + path + `"}}}`
+	}
+	c.apply(0, withPath("/services/s3cret", "1"), "")
+	c.run("cluster export", server.URL+`/\[hidden\]`)
+
+	c.apply(0, withPath("/[hidden]", "2"), "", "tasks.max: 1 -> 2")
+	c.apply(0, withPath("/services/s3cret", "2"), "--check", "nothing to change")
+	c.apply(0, withPath("/services/s3cret-2", "2"), "", "http.url: differs")
 }
