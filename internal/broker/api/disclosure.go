@@ -12,8 +12,8 @@ import (
 	"github.com/klamm/klamm/internal/security/scram"
 )
 
-// disclosure is a request for the salted keys of passwords. The caller names the keys that it has, and gets only the others. So the
-// audit log has every key that leaves the broker, and nothing for a standby's daily polls.
+// disclosure is a request for the salted keys of passwords. The caller names the keys that it has, and gets only the others. So
+// the audit log has every key that leaves the broker, and nothing for a standby's daily polls.
 type disclosure struct {
 	log    audit.Log
 	caller audit.Caller

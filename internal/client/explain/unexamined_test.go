@@ -35,7 +35,7 @@ func TestReplicationIsNotBlamedForATransactionThatMayNotBeExamined(t *testing.T)
 
 	causes, err := explain.Name(ctx, cl, "partition", "t:0")
 	got := fmt.Sprint(causes)
-	if err != nil || !strings.Contains(got, "It is unknown which: TOPIC_AUTHORIZATION_FAILED") || strings.Contains(got, "replicated") {
+	if err != nil || !strings.Contains(got, "unknown which: TOPIC_AUTHORIZATION_FAILED") || strings.Contains(got, "replicated") {
 		t.Errorf("got %s, %v", got, err)
 	}
 }

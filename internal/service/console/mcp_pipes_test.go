@@ -40,11 +40,14 @@ func TestCallsAreAnsweredAfterTheInputHasEnded(t *testing.T) {
 				began := time.Now()
 				err := server.Run(t.Context(), newPipeTransport(t.Context(), strings.NewReader(hello+c.input), &out))
 
-				if failed := err != nil && err != io.EOF; failed != (c.failure != "") || failed && !strings.Contains(err.Error(), c.failure) {
+				failed := err != nil && err != io.EOF
+				if failed != (c.failure != "") || failed && !strings.Contains(err.Error(), c.failure) {
 					t.Errorf("the error is %v, want %q", err, c.failure)
 				}
-				if strings.Count(out.String(), "finished") != c.answers || time.Since(began) > time.Duration(c.answers)*time.Second {
-					t.Errorf("after %s, the output is %s", time.Since(began), &out)
+
+				took := time.Since(began)
+				if strings.Count(out.String(), "finished") != c.answers || took > time.Duration(c.answers)*time.Second {
+					t.Errorf("after %s, the output is %s", took, &out)
 				}
 			})
 		})

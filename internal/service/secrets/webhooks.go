@@ -48,7 +48,7 @@ func mayBeSecret(end string) bool {
 	return p.piece.MatchString(path) || slices.ContainsFunc(p.piece.FindAllString(query, -1), isToken)
 }
 
-// isToken reports whether a part of a URL looks random. A plain word may also be the name of a topic, which messages have to show.
+// isToken reports whether a part of a URL looks random. A plain word may be a topic's name, which messages have to show.
 func isToken(piece string) bool {
 	return len(piece) >= minTokenBytes && (strings.ContainsAny(piece, "0123456789") || piece != strings.ToLower(piece))
 }

@@ -13,7 +13,7 @@ func TestAWebAddressShowsOnlyItsHost(t *testing.T) {
 		{"http.url", "https://hooks.example?key=" + token, "https://hooks.example[hidden]"},
 		{"urls", "http://one/a, http://two/,http://three/b", "http://one/[hidden], http://two/,http://three/[hidden]"},
 		{"slack.webhook", "https://hooks.example/SECRET", "https://hooks.example/[hidden]"},
-		{"camel.sink.url", "slack:#a?webhookUrl=https://hooks.example/SECRET", "slack:#a?webhookUrl=https://hooks.example/[hidden]"},
+		{"camel.sink.url", "slack:#a?webhookUrl=https://h.example/SECRET", "slack:#a?webhookUrl=https://h.example/[hidden]"},
 
 		{"http.url", "https://hooks.example/", ""},
 		{"http.url", "https://hooks.example/[hidden]", ""},
@@ -37,7 +37,7 @@ func TestMessagesLackTheirWebhooksPath(t *testing.T) {
 	const token = "x7Kq2LmP9aZt4VbN8cRw"
 
 	for _, c := range []struct{ url, message, want string }{
-		{"https://h.example/services/T/B/SECRET", "POST https://h.example/services/T/B/SECRET failed", "POST https://h.example/[hidden] failed"},
+		{"https://h.example/services/T/B/SECRET", "POST https://h.example/services/T/B/SECRET", "POST https://h.example/[hidden]"},
 		{"https://h.example/services/SECRET?a=1", "Cannot POST /services/SECRET in services", "Cannot POST /[hidden] in services"},
 		{"https://h.example/hook/SECRET/${key}", "no route /hook/SECRET/42", "no route /[hidden]42"},
 		{"https://h.example/hook/SE%20CRET", "no route /hook/SE CRET", "no route /[hidden]"},

@@ -19,7 +19,8 @@ import (
 //
 // copied are the credentials that the mirror has copied, in either direction. remember stores a new list before any change.
 // The notes only inform, because the verdict names the users that are missing.
-func (l Link) SyncUsers(ctx context.Context, known *KnownKeys, copied []mirrors.Credential, remember func([]mirrors.Credential) error,
+func (l Link) SyncUsers(ctx context.Context, known *KnownKeys, copied []mirrors.Credential,
+	remember func([]mirrors.Credential) error,
 ) []mirrors.Note {
 	var n notes
 	if err := l.syncUsers(ctx, known, copied, remember); err != nil {
@@ -28,7 +29,8 @@ func (l Link) SyncUsers(ctx context.Context, known *KnownKeys, copied []mirrors.
 	return n
 }
 
-func (l Link) syncUsers(ctx context.Context, known *KnownKeys, copied []mirrors.Credential, remember func([]mirrors.Credential) error,
+func (l Link) syncUsers(ctx context.Context, known *KnownKeys, copied []mirrors.Credential,
+	remember func([]mirrors.Credential) error,
 ) error {
 	fromKeys, toKeys := known.sides(l.Reversed)
 	from, err := fromKeys.read(ctx, l.From)
