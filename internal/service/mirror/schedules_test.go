@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/queue"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/scheduler"
+	"github.com/klamm/klamm/internal/testing/testcluster"
 )
 
 func (c *cluster) runScheduler() (stop func()) {
@@ -41,7 +42,8 @@ func (c *cluster) runScheduler() (stop func()) {
 
 // jobIDs returns the ids of the committed jobs in the queue reports.
 func (c *cluster) jobIDs() (ids []string) {
-	reader := c.Client(c.f.t, kgo.ConsumeTopics("reports"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	reader := c.Client(c.f.t, kgo.ConsumeTopics("reports"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		testcluster.ShortFetches())
 	defer reader.Close()
 
 	ctx, cancel := context.WithTimeout(c.f.ctx, time.Second)

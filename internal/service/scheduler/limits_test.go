@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/testing/testcluster"
 )
 
 // written returns how many records a reader of uncommitted records gets from a topic.
@@ -18,7 +19,7 @@ func (f *fixture) written(topic string) (n int) {
 	ctx, cancel := context.WithTimeout(f.t.Context(), 2*time.Second)
 	defer cancel()
 
-	reader := f.Client(f.t, kgo.ConsumeTopics(topic))
+	reader := f.Client(f.t, kgo.ConsumeTopics(topic), testcluster.ShortFetches())
 	for ctx.Err() == nil {
 		n += reader.PollFetches(ctx).NumRecords()
 	}

@@ -317,6 +317,10 @@ func (c *Cluster) Options() []kgo.Opt {
 	}
 }
 
+// ShortFetches is the option for a consumer that reads for a fixed time. franz-go may send its first fetch with only some of a
+// broker's partitions. If those have no records, it asks for the others only after the fetch's wait, which is five seconds.
+func ShortFetches() kgo.Opt { return kgo.FetchMaxWait(100 * time.Millisecond) }
+
 // Dial connects a client to an address such as node1:9092.
 func (c *Cluster) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	return c.clients.dial(ctx, network, addr)

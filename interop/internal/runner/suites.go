@@ -245,6 +245,7 @@ var suites = []suite{
 	{
 		name: "reports", folder: "broker/reports", seconds: 240, klammOnly: true, aloneWhenLong: true,
 		needs: []*need{brokerJars},
+		short: []string{"PLACES=beside"},
 		long:  []string{"LIMIT=30s"},
 	},
 	{
@@ -387,7 +388,7 @@ var suites = []suite{
 		name: "sql-capture", folder: "sql/capture", seconds: 130, klammOnly: true,
 		needs: []*need{postgres, psql, mariaDB},
 		wants: []want{optional(mySQL, "mysql")},
-		short: []string{"ROUNDS=1"},
+		short: []string{"ROUNDS=1", "ONLY=shop"},
 		long:  []string{"ROUNDS=10", "DATABASES=postgres mariadb mysql"},
 	},
 	{

@@ -25,6 +25,7 @@ import (
 	"github.com/klamm/klamm/internal/kafka/sharemember"
 	"github.com/klamm/klamm/internal/protocol/growth"
 	"github.com/klamm/klamm/internal/protocol/tagged"
+	"github.com/klamm/klamm/internal/testing/testcluster"
 )
 
 // The tests of package grow are here, because it relies on the lag of groups. Their time is virtual.
@@ -74,7 +75,7 @@ func (f fixture) expectHeld(wait time.Duration, topic string, held []int32, awai
 
 // visible returns the partitions of t in which a plain consumer gets records.
 func (f fixture) visible(options ...kgo.Opt) (partitions []int32) {
-	cl := f.cluster.Client(f, append(options, kgo.ConsumeTopics("t"), kgo.ClientID("reader"))...)
+	cl := f.cluster.Client(f, append(options, kgo.ConsumeTopics("t"), kgo.ClientID("reader"), testcluster.ShortFetches())...)
 	defer cl.Close()
 
 	ctx, cancel := context.WithTimeout(f.Context(), 5*time.Second)
