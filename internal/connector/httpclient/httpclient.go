@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/foundation/retryafter"
 )
 
 const (
@@ -40,24 +41,26 @@ type Options struct {
 
 // Client sends one request at a time.
 type Client struct {
-	http     http.Client
-	throttle Throttle
+	http   http.Client
+	pauses retryafter.Pauses
 }
 
 // New returns a client, which the caller must close.
 func New(o Options) *Client {
-	return &Client{http: http.Client{
+	c := new(Client)
+	c.http = http.Client{
 		Timeout: o.Timeout,
-		Transport: &http.Transport{
+		Transport: c.pauses.Transport(&http.Transport{
 			Proxy:               http.ProxyURL(o.Proxy),
 			DialContext:         (&net.Dialer{Timeout: o.ConnectTimeout}).DialContext,
 			TLSClientConfig:     o.TLS,
 			TLSHandshakeTimeout: o.ConnectTimeout,
 			IdleConnTimeout:     time.Minute,
-		},
+		}),
 		// A redirect would turn a POST into a GET that succeeds without the data, or take the login to another host.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
+	}
+	return c
 }
 
 // Close closes the connections.
@@ -65,13 +68,14 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // Do sends a request, and returns the response whatever its status. An error is retriable unless it is about a certificate.
 func (c *Client) Do(ctx context.Context, method, target string, header http.Header, body []byte) (*Response, error) {
-	if err := c.throttle.Wait(ctx); err != nil {
-		return nil, err
-	}
-
 	q, err := http.NewRequestWithContext(ctx, method, target, bytes.NewReader(body))
 	if err != nil {
 		return nil, withoutURL(err)
+	}
+
+	// A request that had only the rest of its timeout could be given up after it has arrived, and then be repeated.
+	if err := c.pauses.Wait(ctx, q.URL.Host); err != nil {
+		return nil, connect.Retriable(err)
 	}
 
 	// The library would add this header itself, but then an excerpt of the response could not hide it.
@@ -98,8 +102,7 @@ func (c *Client) Do(ctx context.Context, method, target string, header http.Head
 		}
 		return nil, connect.Retriable(err)
 	}
-	if IsOutage(r.Status) {
-		c.throttle.Note(resp.Header)
+	if retryafter.IsOutage(r.Status) {
 		c.http.CloseIdleConnections() // the server may be demoted, and the address may lead to another by now
 	}
 	return r, nil
@@ -129,7 +132,7 @@ func (r *Response) Err() error {
 		return nil
 	}
 	err := fmt.Errorf("%s: status %d %s%s", r.request, r.Status, http.StatusText(r.Status), r.excerpt())
-	if IsOutage(r.Status) {
+	if retryafter.IsOutage(r.Status) {
 		return connect.Retriable(err)
 	}
 	return err
@@ -149,11 +152,6 @@ func (r *Response) excerpt() string {
 		return ""
 	}
 	return ": " + strconv.Quote(text[:min(len(text), maxExcerptBytes)])
-}
-
-// IsOutage reports whether a status says that the same request may succeed later.
-func IsOutage(status int) bool {
-	return status == http.StatusRequestTimeout || status == http.StatusTooManyRequests || status >= 500
 }
 
 // CheckURL is a [connect.Key.Validate] for the URL of a server.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/httpclient"
+	"github.com/klamm/klamm/internal/foundation/retryafter"
 )
 
 // server is a cluster of search servers.
@@ -55,7 +56,7 @@ func (s *server) do(ctx context.Context, method, path string, body []byte) (*htt
 		header.Set("Authorization", s.login)
 	}
 	resp, err := s.client.Do(ctx, method, strings.TrimRight(s.urls[0], "/")+path, header, body)
-	if err != nil || httpclient.IsOutage(resp.Status) {
+	if err != nil || retryafter.IsOutage(resp.Status) {
 		s.rotate()
 	}
 	return resp, err

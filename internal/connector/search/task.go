@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/connector/httpclient"
 	"github.com/klamm/klamm/internal/connector/ledger"
 	"github.com/klamm/klamm/internal/data/unavailable"
+	"github.com/klamm/klamm/internal/foundation/retryafter"
 )
 
 const (
@@ -251,7 +251,7 @@ func (i item) succeeded(op string) bool {
 }
 
 func (i item) isTemporary(op string) bool {
-	return httpclient.IsOutage(i.Status) ||
+	return retryafter.IsOutage(i.Status) ||
 		op == opUpdate && i.Status == http.StatusConflict ||
 		i.Error.Type == "cluster_block_exception" || i.Error.Type == "index_closed_exception"
 }

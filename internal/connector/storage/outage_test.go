@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/testing/outage"
@@ -30,6 +31,7 @@ func TestTheSinksKeepTheContractForOutages(t *testing.T) {
 				},
 				IsOutage: connect.IsRetriable,
 				Virtual:  true,
+				Limit:    5 * time.Minute,
 				HTTP:     true,
 			})
 		})

@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/connect/connecttls"
 	"github.com/klamm/klamm/internal/data/unavailable"
+	"github.com/klamm/klamm/internal/foundation/retryafter"
 )
 
 // The classes of the sinks.
@@ -24,12 +25,6 @@ const (
 	s3Class    = "io.confluent.connect.s3.S3SinkConnector"
 	hdfsClass  = "io.confluent.connect.hdfs.HdfsSinkConnector"
 	hdfs3Class = "io.confluent.connect.hdfs3.Hdfs3SinkConnector"
-)
-
-const (
-	// responseTimeout is how long a store may take to begin its response, and requestTimeout limits a whole request.
-	responseTimeout = time.Minute
-	requestTimeout  = 10 * time.Minute
 )
 
 var (
@@ -118,20 +113,18 @@ func newTransport(env connect.Env) (http.RoundTripper, error) {
 
 func transportWith(tlsConfig *tls.Config) *http.Transport {
 	return &http.Transport{
-		Proxy:                 http.ProxyFromEnvironment,
-		TLSClientConfig:       tlsConfig,
-		ResponseHeaderTimeout: responseTimeout,
-		IdleConnTimeout:       responseTimeout,
-		MaxIdleConnsPerHost:   parallelism * parallelism,
-		DisableCompression:    true,
+		Proxy:               http.ProxyFromEnvironment,
+		TLSClientConfig:     tlsConfig,
+		IdleConnTimeout:     time.Minute,
+		MaxIdleConnsPerHost: parallelism * parallelism,
+		DisableCompression:  true,
 	}
 }
 
 // newClient returns a client that follows no redirect, so that credentials reach no other host.
 func newClient(transport http.RoundTripper) *http.Client {
 	return &http.Client{
-		Transport:     &politeTransport{next: transport},
-		Timeout:       requestTimeout,
+		Transport:     new(retryafter.Pauses).Transport(watchedTransport{next: transport}),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }

@@ -1,52 +1,86 @@
 package storage
 
 import (
+	"context"
+	"fmt"
 	"io"
 	"net/http"
+	"time"
 
-	"github.com/klamm/klamm/internal/connector/httpclient"
+	"github.com/klamm/klamm/internal/foundation/retryafter"
 )
 
-// politeTransport honors Retry-After, and leaves a server that reports an outage.
-type politeTransport struct {
-	next     http.RoundTripper
-	throttle httpclient.Throttle
-}
+// silenceTimeout is how long a request may go without moving a byte. A slow transfer may take any time.
+const silenceTimeout = time.Minute
+
+var errSilent = fmt.Errorf("the store was silent for %s", silenceTimeout)
+
+// watchedTransport gives up on a server that falls silent, and leaves one that reports an outage.
+type watchedTransport struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
-func (p *politeTransport) RoundTrip(request *http.Request) (*http.Response, error) {
-	if err := p.throttle.Wait(request.Context()); err != nil {
-		if request.Body != nil {
-			_ = request.Body.Close()
+func (t watchedTransport) RoundTrip(q *http.Request) (*http.Response, error) {
+	ctx, cancel := context.WithCancelCause(q.Context())
+	silence := time.AfterFunc(silenceTimeout, func() { cancel(errSilent) })
+	stop := func() {
+		silence.Stop()
+		cancel(nil)
+	}
+
+	// net/http reads the next piece of a body once the connection has taken the last one.
+	q = q.WithContext(ctx)
+	if q.Body != nil && q.Body != http.NoBody {
+		q.Body = watchedBody{ReadCloser: q.Body, silence: silence}
+	}
+	if getBody := q.GetBody; getBody != nil && q.ContentLength != 0 {
+		q.GetBody = func() (io.ReadCloser, error) {
+			body, err := getBody()
+			return watchedBody{ReadCloser: body, silence: silence}, err
 		}
+	}
+
+	response, err := t.next.RoundTrip(q)
+	if err != nil {
+		stop()
 		return nil, err
 	}
 
-	response, err := p.next.RoundTrip(request)
-
 	// A name node on standby answers 403.
-	if err == nil && (httpclient.IsOutage(response.StatusCode) || response.StatusCode == http.StatusForbidden) {
-		p.throttle.Note(response.Header)
-		response.Body = lastBody{response.Body, p}
-	}
-	return response, err
+	mayBeDemoted := retryafter.IsOutage(response.StatusCode) || response.StatusCode == http.StatusForbidden
+
+	silence.Reset(silenceTimeout)
+	response.Body = watchedBody{ReadCloser: response.Body, silence: silence, closed: func() {
+		stop()
+		if mayBeDemoted {
+			t.CloseIdleConnections() // now that this one is among them; the address may lead to another server
+		}
+	}}
+	return response, nil
 }
 
-// CloseIdleConnections is what [http.Client.CloseIdleConnections] calls.
-func (p *politeTransport) CloseIdleConnections() {
-	if next, ok := p.next.(interface{ CloseIdleConnections() }); ok {
-		next.CloseIdleConnections()
-	}
+// CloseIdleConnections lets http.Client reach that method of the next transport.
+func (t watchedTransport) CloseIdleConnections() {
+	(&http.Client{Transport: t.next}).CloseIdleConnections()
 }
 
-// lastBody closes the idle connections once its own is among them. The server may be demoted, and the address may lead to
-// another by now.
-type lastBody struct {
+// watchedBody restarts a timer whenever bytes move.
+type watchedBody struct {
 	io.ReadCloser
-	transport *politeTransport
+	silence *time.Timer
+	closed  func() // may be nil
 }
 
-func (b lastBody) Close() error {
-	defer b.transport.CloseIdleConnections()
+func (b watchedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if n > 0 {
+		b.silence.Reset(silenceTimeout)
+	}
+	return n, err
+}
+
+func (b watchedBody) Close() error {
+	if b.closed != nil {
+		defer b.closed()
+	}
 	return b.ReadCloser.Close()
 }

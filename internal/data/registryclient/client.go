@@ -67,7 +67,7 @@ func New(o Options) (*Client, error) {
 		o.Transport = direct
 	}
 	if o.RateLimitWait > 0 {
-		o.Transport = &limitedTransport{next: o.Transport, maxWait: o.RateLimitWait}
+		o.Transport = &repeatingTransport{next: o.Transport, maxWait: o.RateLimitWait}
 	}
 	opts := []sr.ClientOpt{
 		sr.URLs(urls...),

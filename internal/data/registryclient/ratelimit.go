@@ -3,7 +3,6 @@ package registryclient
 import (
 	"cmp"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/klamm/klamm/internal/foundation/backoff"
@@ -16,35 +15,29 @@ const (
 	maxPause   = 10 * time.Second
 )
 
-// limitedTransport honors a registry's rate limit: after the status 429, no request is sent until the time that it names.
-type limitedTransport struct {
+// repeatingTransport repeats a request that a registry's rate limit has refused with the status 429.
+type repeatingTransport struct {
 	next    http.RoundTripper
 	maxWait time.Duration
-
-	mu        sync.Mutex // guards notBefore
-	notBefore time.Time
+	pauses  retryafter.Pauses
 }
 
 // RoundTrip implements http.RoundTripper. It returns a refusal that would keep the request waiting for more than maxWait.
-func (t *limitedTransport) RoundTrip(q *http.Request) (*http.Response, error) {
+func (t *repeatingTransport) RoundTrip(q *http.Request) (*http.Response, error) {
 	deadline := time.Now().Add(t.maxWait)
 	for attempt := 1; ; attempt++ {
-		if wait := time.Until(t.postpone(time.Time{})); wait > 0 && !backoff.Sleep(q.Context(), wait) {
-			return nil, q.Context().Err()
-		}
-
-		response, err := t.next.RoundTrip(q)
+		response, err := t.pauses.Transport(t.next).RoundTrip(q)
 		if err != nil || response.StatusCode != http.StatusTooManyRequests {
 			return response, err
 		}
 
-		next := time.Now().Add(cmp.Or(retryafter.Of(response), backoff.Nth(attempt, firstPause, maxPause)))
-		if next.After(deadline) || q.Body != nil && q.GetBody == nil {
+		pause := cmp.Or(t.pauses.Remaining(q.URL.Host), backoff.Nth(attempt, firstPause, maxPause))
+		if pause > time.Until(deadline) || q.Body != nil && q.GetBody == nil {
 			return response, nil
 		}
 
 		response.Body.Close()
-		t.postpone(next)
+		t.pauses.Extend(q.URL.Host, pause)
 
 		if q = q.Clone(q.Context()); q.GetBody != nil {
 			if q.Body, err = q.GetBody(); err != nil {
@@ -52,15 +45,4 @@ func (t *limitedTransport) RoundTrip(q *http.Request) (*http.Response, error) {
 			}
 		}
 	}
-}
-
-// postpone holds all requests back until some time, and returns until when they are held back.
-func (t *limitedTransport) postpone(until time.Time) time.Time {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
-	if until.After(t.notBefore) {
-		t.notBefore = until
-	}
-	return t.notBefore
 }

@@ -16,7 +16,7 @@ const MaxResponseBytes = 256 << 20
 // NewHTTPClient returns a client that follows no redirect, and honors Retry-After. Only a request's context limits its time.
 func NewHTTPClient(transport http.RoundTripper) *http.Client {
 	return &http.Client{
-		Transport:     &retryafter.Transport{Next: transport},
+		Transport:     new(retryafter.Pauses).Transport(transport),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
