@@ -129,7 +129,6 @@ func (c *Config) secretProperty(name string) (string, error) {
 
 // oauth returns the OAUTHBEARER mechanism, which gets a current token for each login.
 func (c *Config) oauth() (sasl.Mechanism, error) {
-	c.tokens = new(tokenCache)
 	// A provider is asked only for a login, but mistakes in the properties show now.
 	var err error
 	if c.asksProvider() {

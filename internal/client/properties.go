@@ -40,7 +40,7 @@ type Config struct {
 	resolve func(string) (string, error) // may be nil
 	module  jaas.Module                  // of sasl.jaas.config
 	chain   *aws.Chain                   // nil unless the mechanism is AWS_MSK_IAM
-	tokens  *tokenCache                  // nil until the mechanism is known to be OAUTHBEARER
+	tokens  *tokenCache                  // for OAUTHBEARER
 }
 
 // property applies the value of one client property.
@@ -51,6 +51,7 @@ type property func(c *Config, value string) error
 func NewConfig(properties map[string]string, secret func(string) (string, error)) (*Config, error) {
 	known := knownProperties()
 	c := &Config{Name: "klamm", Timeout: 30 * time.Second, Now: time.Now, values: map[string]string{}, resolve: secret}
+	c.tokens = new(tokenCache)
 	for _, name := range slices.Sorted(maps.Keys(properties)) {
 		if _, ok := RegistryProperty(name); ok {
 			continue // see Config.Registry

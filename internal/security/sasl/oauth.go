@@ -32,7 +32,7 @@ type OAuth struct {
 	Refresh time.Duration
 	// Retry and MostRetry bound the time between two attempts to fetch them.
 	Retry, MostRetry time.Duration
-	// Options are those of the login module; see ProviderClient.
+	// Options are those of the login module; see [Provider.Client].
 	Options map[string]string
 }
 
@@ -53,10 +53,14 @@ func (k *keyring) check(text string, now time.Time) (*Identity, error) {
 	key, err := k.signer(t)
 	if err != nil {
 		k.refetch(now)
-		if key, err = k.signer(t); err != nil {
-			return nil, err
-		}
+		key, err = k.signer(t)
 	}
+	if err != nil && k.mayLack(t.Headers[0].KeyID) {
+		return nil, errNewKey
+	} else if err != nil {
+		return nil, err
+	}
+
 	var claims jwt.Claims
 	var all map[string]any
 	if err := t.Claims(key, &claims, &all); err != nil {
@@ -110,6 +114,11 @@ func (k *keyring) signer(t *jwt.JSONWebToken) (key jose.JSONWebKey, err error) {
 		}
 	}
 	return key, err
+}
+
+// mayLack reports whether the provider may have a key with an id, and only an outage keeps it from being known.
+func (k *keyring) mayLack(id string) bool {
+	return k.stale.Load() && (id == "" || len(k.known.Load().Key(id)) == 0)
 }
 
 // bearer is the server's side of an OAUTHBEARER exchange.

@@ -49,10 +49,11 @@ func refusal(format string, args ...any) error { return &Refusal{fmt.Sprintf(for
 // After a refusal, some never would.
 var ErrLater = errors.New("the client has to try again")
 
-// errKeys and errUsers are the reasons.
+// The reasons for ErrLater.
 var (
-	errKeys  = fmt.Errorf("the keys of the OAuth provider are not known yet; %w", ErrLater)
-	errUsers = fmt.Errorf("the node has just started and does not know all users yet; %w", ErrLater)
+	errKeys   = fmt.Errorf("the keys of the OAuth provider are not known yet; %w", ErrLater)
+	errNewKey = fmt.Errorf("the token's key is unknown, and the keys of the OAuth provider cannot be fetched; %w", ErrLater)
+	errUsers  = fmt.Errorf("the node has just started and does not know all users yet; %w", ErrLater)
 )
 
 // errCredentials is why a client fails that gives a wrong name or password. It does not say which.

@@ -175,6 +175,13 @@ func (g *Grant) exchange(ctx context.Context, refreshToken string, scopes []stri
 	p := g.provider
 	endpoint := p.known.Load().config.Endpoint
 
+	// A request that had only the rest of its timeout could be given up after the provider has spent the refresh token.
+	if address, err := url.Parse(endpoint.TokenURL); err == nil {
+		if err := p.pauses.Wait(ctx, address.Host); err != nil {
+			return nil, err
+		}
+	}
+
 	// The library's own refresh cannot name a resource or scopes, and this type allows any grant.
 	request := clientcredentials.Config{
 		ClientID:       p.o.ClientID,

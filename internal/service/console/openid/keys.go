@@ -1,41 +1,18 @@
 package openid
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"io"
-	"net/http"
+	"strings"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 
-	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/security/sasl"
 )
 
-// maxKeySetBytes is the size of the largest document with keys.
-const maxKeySetBytes = 1 << 20
-
-// keysContext returns the context with which the library fetches the provider's keys.
-func (p *Provider) keysContext() context.Context {
-	web := *p.web
-	web.Transport = usableKeys{p.web.Transport}
-
-	return oidc.ClientContext(context.Background(), &web)
-}
-
-// usableKeys passes on the keys that a broker would use. The library refuses the whole set for one key or certificate that it
-// cannot parse.
-type usableKeys struct{ next http.RoundTripper }
-
-func (u usableKeys) RoundTrip(q *http.Request) (*http.Response, error) {
-	response, err := u.next.RoundTrip(q)
-	if err != nil || response.StatusCode != http.StatusOK {
-		return response, err
-	}
-	defer response.Body.Close()
-
-	document, err := text.ReadAll(response.Body, maxKeySetBytes)
+// verifier fetches the provider's keys as a broker does. The library would refuse the whole set for one key or certificate
+// that it cannot parse, and report an outage as a wrong signature.
+func (p *Provider) verifier(ctx context.Context, d *discovery) (*oidc.IDTokenVerifier, error) {
+	document, err := sasl.DownloadKeys(ctx, p.web, d.keysURL)
 	if err != nil {
 		return nil, err
 	}
@@ -44,12 +21,14 @@ func (u usableKeys) RoundTrip(q *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 
-	usable, err := json.Marshal(set)
-	if err != nil {
-		return nil, err
+	var keys oidc.StaticKeySet
+	for _, key := range set.Keys {
+		keys.PublicKeys = append(keys.PublicKeys, key.Key)
 	}
+	return oidc.NewVerifier(p.o.Issuer, &keys, &oidc.Config{ClientID: p.o.ClientID, SupportedSigningAlgs: d.algorithms}), nil
+}
 
-	response.Body = io.NopCloser(bytes.NewReader(usable))
-	response.ContentLength = int64(len(usable))
-	return response, nil
+// lacksPublicKey reports whether an algorithm signs with a shared secret, or not at all.
+func lacksPublicKey(algorithm string) bool {
+	return algorithm == "none" || strings.HasPrefix(algorithm, "HS")
 }

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/foundation/retryafter"
 	"github.com/klamm/klamm/internal/security/sasl"
 )
 
@@ -27,32 +28,36 @@ const requestTimeout = 10 * time.Second
 
 // Provider is the client of one provider. It is safe for concurrent use.
 type Provider struct {
-	o     Options
-	web   *http.Client
-	key   string // signs attempts
-	known atomic.Pointer[discovery]
+	o      Options
+	web    *http.Client
+	pauses *retryafter.Pauses // of web
+	key    string             // signs attempts
+	known  atomic.Pointer[discovery]
 }
 
 // discovery is what a provider has published about itself.
 type discovery struct {
 	config        oauth2.Config
-	verifier      *oidc.IDTokenVerifier
-	revocationURL string // may be empty
+	keysURL       string
+	algorithms    []string // of ID tokens
+	revocationURL string   // may be empty
 }
 
 // New returns a Provider. It sends nothing before the first login, so the console starts while the provider is down.
-func New(o Options) (*Provider, error) {
+func New(o Options) (*Provider, error) { return newProvider(o, new(sasl.Provider)) }
+
+func newProvider(o Options, remote *sasl.Provider) (*Provider, error) {
 	if o.Issuer == "" || o.ClientID == "" {
 		return nil, fmt.Errorf("a login by OpenID Connect needs both %s and %s", KeyIssuer, keyClientID)
 	}
 
-	web, err := sasl.ProviderClient(o.SSL)
+	web, err := remote.Client(o.SSL)
 	if err != nil {
 		return nil, fmt.Errorf("oidc.ssl: %w", cmp.Or(errors.Unwrap(err), err)) // without the brokers' key
 	}
 	web.Timeout = requestTimeout
 
-	return &Provider{o: o, web: web, key: rand.Text()}, nil
+	return &Provider{o: o, web: web, pauses: &remote.Pauses, key: rand.Text()}, nil
 }
 
 // Begin returns the URL at which a browser logs in, and from which it returns to callback. secret is a random text that
@@ -101,7 +106,12 @@ func (p *Provider) Finish(ctx context.Context, secret, callback string, response
 		return nil, classify(err)
 	}
 
-	id, err := d.verifier.Verify(ctx, idTokenOf(tokens))
+	verifier, err := p.verifier(ctx, d)
+	if err != nil {
+		return nil, unavailable(fmt.Errorf("fetch its keys: %w", err))
+	}
+
+	id, err := verifier.Verify(ctx, idTokenOf(tokens))
 	if err != nil {
 		return nil, invalid("the ID token is not valid: "+err.Error(), "check "+keyClientID+" and the clocks")
 	}
@@ -115,6 +125,8 @@ func (p *Provider) discover(ctx context.Context) (*discovery, error) {
 	var more struct {
 		Methods       []string `json:"token_endpoint_auth_methods_supported"`
 		Scopes        []string `json:"scopes_supported"`
+		Algorithms    []string `json:"id_token_signing_alg_values_supported"`
+		KeysURL       string   `json:"jwks_uri"`
 		RevocationURL string   `json:"revocation_endpoint"`
 	}
 	found, err := oidc.NewProvider(ctx, p.o.Issuer)
@@ -139,7 +151,8 @@ func (p *Provider) discover(ctx context.Context) (*discovery, error) {
 			Endpoint:     endpoint,
 			Scopes:       p.o.scopesFor(more.Scopes),
 		},
-		verifier:      found.VerifierContext(p.keysContext(), &oidc.Config{ClientID: p.o.ClientID}),
+		keysURL:       more.KeysURL,
+		algorithms:    slices.DeleteFunc(more.Algorithms, lacksPublicKey),
 		revocationURL: more.RevocationURL,
 	}, nil
 }
@@ -151,9 +164,8 @@ func classify(err error) error {
 		return unavailable(err)
 	}
 
-	status := e.Response.StatusCode
 	isPassing := slices.Contains([]string{"", "server_error", "temporarily_unavailable"}, e.ErrorCode)
-	if isPassing || status >= http.StatusInternalServerError || status == http.StatusTooManyRequests {
+	if isPassing || retryafter.IsOutage(e.Response.StatusCode) {
 		return unavailable(fmt.Errorf("its token endpoint answers %s", e.Response.Status))
 	}
 	return refusal(e.ErrorCode, e.ErrorDescription)

@@ -63,6 +63,12 @@ func newFakeProvider(t *testing.T) *fakeProvider {
 // RoundTrip implements http.RoundTripper.
 func (f *fakeProvider) RoundTrip(r *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
+	f.ServeHTTP(w, r)
+	return w.Result(), nil
+}
+
+// ServeHTTP implements http.Handler.
+func (f *fakeProvider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 
 	switch r.URL.Path {
@@ -75,7 +81,6 @@ func (f *fakeProvider) RoundTrip(r *http.Request) (*http.Response, error) {
 			"jwks_uri": "%[1]s/keys", "id_token_signing_alg_values_supported": ["ES256"], "scopes_supported": %s}`,
 			f.Name, f.published)
 	}
-	return w.Result(), nil
 }
 
 func (f *fakeProvider) issue(w http.ResponseWriter, r *http.Request) {
