@@ -38,6 +38,35 @@ func TestTheSinksKeepTheContractForOutages(t *testing.T) {
 	}
 }
 
+// The sink asks for a role through the store's client. It retries even a refusal, because a trust policy may change.
+func TestTheRoleOfTheS3SinkKeepsTheContractForOutages(t *testing.T) {
+	start := func(t *testing.T, network *outage.Network) outage.Site {
+		f := newFixture(t, fakeS3URL, "flush.size", "1", keyProvider, roleProvider, keyRole, "arn")
+		store := f.site(t, network)
+
+		return outage.HTTPSite(t, network, http.HandlerFunc(assumeRole), func(t *testing.T, login outage.Login) outage.Client {
+			t.Setenv("AWS_ENDPOINT_URL_STS", "http://"+login.Address)
+			client := store.Open(t, outage.Login{Address: store.Server})
+			f.set(keyProvider, "", keyRole, "") // the files are verified without the role
+
+			return outage.Client{Verify: client.Verify, Step: func(ctx context.Context, n int) error {
+				<-time.After(roleLife)
+				return client.Step(ctx, n)
+			}}
+		})
+	}
+
+	outage.Run(t, outage.Subject{Start: start, IsOutage: connect.IsRetriable, Virtual: true, HTTP: true, Anonymous: true})
+}
+
+const roleLife = time.Second
+
+func assumeRole(w http.ResponseWriter, _ *http.Request) {
+	fmt.Fprintf(w, "<AssumeRoleResponse><AssumeRoleResult><Credentials><AccessKeyId>klamm</AccessKeyId>"+
+		"<SecretAccessKey>s</SecretAccessKey><Expiration>%s</Expiration></Credentials></AssumeRoleResult></AssumeRoleResponse>",
+		time.Now().Add(roleLife).UTC().Format(time.RFC3339))
+}
+
 func (f *fixture) site(t *testing.T, network *outage.Network) outage.Site {
 	f.sink.transport = func(connect.Env) (http.RoundTripper, error) {
 		transport := transportWith(nil)

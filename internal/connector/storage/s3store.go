@@ -201,7 +201,7 @@ func (s s3Store) sweep(ctx context.Context, path string) {
 
 // explainS3 marks an outage as retriable, and adds a remedy to a refusal.
 func explainS3(err error) error {
-	if errors.Is(err, aws.ErrNoCredentials) {
+	if errors.Is(err, aws.ErrNoCredentials) && !errors.Is(err, aws.ErrTokenService) {
 		err = fmt.Errorf("%w; set %s and %s, or give the worker a role", err, keyAccessKey, keySecretKey)
 	}
 	if isProxyRefusal(err) {

@@ -21,6 +21,9 @@ var ErrNoCredentials = errors.New("find the AWS credentials of this process")
 // ErrRole marks the errors of [Chain.Assume].
 var ErrRole = errors.New("assume the role")
 
+// ErrTokenService is added to either if the token service has an outage, so that the credentials may well be right.
+var ErrTokenService = errors.New("AWS's token service is not available")
+
 // Credentials sign requests.
 type Credentials struct {
 	// AccessKeyID names the key.
@@ -120,7 +123,8 @@ func (c *Chain) lookUp(ctx context.Context) (Credentials, error) {
 	if err != nil {
 		return Credentials{}, err
 	}
-	provider, err := sdk{chain: c, settings: settings}.provider(ctx, source)
+	library := &sdk{chain: c, settings: settings}
+	provider, err := library.provider(ctx, source)
 	if err != nil {
 		return Credentials{}, err
 	}
@@ -131,7 +135,7 @@ func (c *Chain) lookUp(ctx context.Context) (Credentials, error) {
 		SecretAccessKey: found.SecretAccessKey,
 		SessionToken:    found.SessionToken,
 		Expiration:      found.Expires,
-	}, explain(err)
+	}, library.explain(err)
 }
 
 // choose returns the first source that is set up, even if it is incomplete. The SDK's own chain cannot be limited to one

@@ -43,7 +43,8 @@ func (c *Chain) assume(ctx context.Context, role Role, base Provider) (Credentia
 	if err != nil {
 		return Credentials{}, err
 	}
-	tokens, err := sdk{chain: c, settings: settings}.tokenService()
+	library := &sdk{chain: c, settings: settings}
+	tokens, err := library.tokenService()
 	if err != nil {
 		return Credentials{}, err
 	}
@@ -56,7 +57,7 @@ func (c *Chain) assume(ctx context.Context, role Role, base Provider) (Credentia
 		o.Credentials = credentials.NewStaticCredentialsProvider(key.AccessKeyID, key.SecretAccessKey, key.SessionToken)
 	})
 	if err != nil {
-		return Credentials{}, explain(err)
+		return Credentials{}, library.explain(err)
 	}
 	if output.Credentials == nil {
 		return Credentials{}, errors.New("the token service has sent no credentials")

@@ -5,9 +5,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"os"
+	"sync/atomic"
 	"time"
 
 	awssdk "github.com/aws/aws-sdk-go-v2/aws"
@@ -26,13 +28,24 @@ import (
 
 const containerEndpoint = "http://169.254.170.2"
 
-// sdk sets up the SDK's providers so that they send through a chain's clients, and leave retries to [sender].
+// sdk sets up the SDK's providers for one lookup, so that they send through a chain's clients and leave retries to [sender].
 type sdk struct {
 	chain    *Chain
 	settings *Settings
+	// tokenServiceDown is what the SDK's errors do not tell, because its cache returns only the end of the context.
+	tokenServiceDown atomic.Bool
 }
 
-func (s sdk) provider(ctx context.Context, source Source) (awssdk.CredentialsProvider, error) {
+// explain is like the function, and marks an outage of the token service.
+func (s *sdk) explain(err error) error {
+	err = explain(err)
+	if err != nil && s.tokenServiceDown.Load() {
+		return fmt.Errorf("%w: %w", ErrTokenService, err)
+	}
+	return err
+}
+
+func (s *sdk) provider(ctx context.Context, source Source) (awssdk.CredentialsProvider, error) {
 	env := s.settings.env
 	switch source {
 	case Variables:
@@ -63,7 +76,7 @@ func (s sdk) provider(ctx context.Context, source Source) (awssdk.CredentialsPro
 		}), nil
 }
 
-func (s sdk) profile(ctx context.Context, tokens *sts.Client) (awssdk.CredentialsProvider, error) {
+func (s *sdk) profile(ctx context.Context, tokens *sts.Client) (awssdk.CredentialsProvider, error) {
 	// With a bundle of authorities, the SDK accepts only its own type of HTTP client. So it gets one that cannot connect, and
 	// a last step in each request sends it through the chain's.
 	unused := awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
@@ -111,7 +124,7 @@ func (s sdk) profile(ctx context.Context, tokens *sts.Client) (awssdk.Credential
 	return loaded.Credentials, nil
 }
 
-func (s sdk) container(o *endpointcreds.Options) {
+func (s *sdk) container(o *endpointcreds.Options) {
 	o.APIOptions = nil // they would send through s.chain.Remote
 	o.HTTPClient = sender{client: s.chain.Local}
 	o.Retryer = awssdk.NopRetryer{}
@@ -125,7 +138,7 @@ func (s sdk) container(o *endpointcreds.Options) {
 	}
 }
 
-func (s sdk) instance(o *ec2rolecreds.Options) {
+func (s *sdk) instance(o *ec2rolecreds.Options) {
 	o.Client = imds.NewFromConfig(awssdk.Config{ConfigSources: []any{s.settings.env, s.settings.profile}}, func(o *imds.Options) {
 		o.HTTPClient = sender{client: s.chain.Local}
 		o.Retryer = awssdk.NopRetryer{}
@@ -133,7 +146,7 @@ func (s sdk) instance(o *ec2rolecreds.Options) {
 	})
 }
 
-func (s sdk) tokenService() (client *sts.Client, err error) {
+func (s *sdk) tokenService() (client *sts.Client, err error) {
 	address := s.chain.TokenService
 	if address == "" {
 		address, _, err = s.settings.endpoint("STS")
@@ -141,7 +154,7 @@ func (s sdk) tokenService() (client *sts.Client, err error) {
 
 	options := sts.Options{
 		Region:     cmp.Or(s.chain.Region, s.settings.env.Region, "us-east-1"),
-		HTTPClient: sender{client: s.chain.Remote},
+		HTTPClient: sender{client: s.chain.Remote, unanswered: &s.tokenServiceDown},
 		Retryer:    awssdk.NopRetryer{},
 	}
 	if address != "" {

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"runtime/debug"
 	"strings"
+	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
 	"github.com/aws/smithy-go"
@@ -18,7 +19,11 @@ import (
 )
 
 // sender sends all requests of the SDK, by the policy of [Retry].
-type sender struct{ client *http.Client }
+type sender struct {
+	client *http.Client
+	// unanswered, unless it is nil, says that the last request is under way or has met an outage.
+	unanswered *atomic.Bool
+}
 
 // Do implements the SDK's HTTPClient. In Klamm's own tests it reaches only loopback, so that a test which forgets its mock
 // cannot get the identity of the machine that runs it.
@@ -38,6 +43,7 @@ func (s sender) Do(q *http.Request) (response *http.Response, err error) {
 	ctx, cancel := context.WithTimeout(q.Context(), lookupTimeout)
 	defer cancel()
 
+	s.note(true)
 	response, err = Retry(ctx, func(ctx context.Context) (*http.Response, error) {
 		attempt := q.Clone(ctx)
 		if len(body) > 0 {
@@ -45,10 +51,23 @@ func (s sender) Do(q *http.Request) (response *http.Response, err error) {
 		}
 		return s.send(attempt)
 	})
+	s.note(isUnavailable(err))
+
 	if response != nil { // also a refusal, which the SDK explains
 		return response, nil
 	}
 	return nil, err
+}
+
+func (s sender) note(unanswered bool) {
+	if s.unanswered != nil {
+		s.unanswered.Store(unanswered)
+	}
+}
+
+// isUnavailable leaves out the refusals that are worth repeating.
+func isUnavailable(err error) bool {
+	return IsTransient(err) && !HasCode(err, "InvalidIdentityToken", "ExpiredToken", "RequestTimeTooSkewed")
 }
 
 // send returns a response whose body is in memory, and an [*Error] too unless its status is 200.

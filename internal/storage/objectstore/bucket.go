@@ -84,6 +84,8 @@ func explainS3(op Operation, err error) (remedy string, reason error) {
 		return "", ErrNotFound
 	case aws.HasCode(err, "NoSuchBucket"):
 		return "create it, or correct " + keyBucket, ErrNoBucket
+	case errors.Is(err, aws.ErrTokenService) && !untrusted:
+		return "check the network to the token service, and its URL", nil
 	case errors.Is(err, aws.ErrNoCredentials):
 		return "set " + keyAccessKey + " and " + keySecretKey + ", or give the server a role", ErrCredentials
 	case errors.Is(err, aws.ErrRole):
