@@ -181,6 +181,8 @@ func classifyPostgres(err error) errorClass {
 	// A key twice, a bad value, a constraint, a view's check, too large for an index, too deeply nested, a trigger's exception.
 	case is("21", "22", "23", "44", "54000", "54001", "P0001"):
 		return badRow
+	case IsPolicyRefusal(err):
+		return badRow
 	case is("42701", "54011"): // a column twice or with a system column's name, too many columns
 		return badDefinition
 	case is("08", "25006", "40", "53", "55P03", "57", "58"): // the connection, a standby, a deadlock, resources, a lock, a shutdown, I/O

@@ -5,6 +5,8 @@ import (
 	"database/sql"
 	"errors"
 	"slices"
+
+	"github.com/klamm/klamm/internal/connector/database"
 )
 
 // maxPasses limits how often the rows that conflict with others are tried.
@@ -105,5 +107,27 @@ func (w *writer) try(ctx context.Context, tx *sql.Tx, r row) (reason, err error)
 	if err == nil {
 		_, err = tx.ExecContext(ctx, "RELEASE SAVEPOINT one_row")
 	}
-	return reason, r.wrap(err)
+	if err != nil || !database.IsPolicyRefusal(reason) || w.checkedPolicies[r.layout] {
+		return reason, r.wrap(err)
+	}
+
+	// Policies that refuse every row are a missing right. They may have changed since the refusal, so only one after the check
+	// counts: somebody who enables row-level security creates the first policy a moment later.
+	if err := w.checkPolicies(ctx, tx, r); err != nil {
+		return nil, err
+	}
+	return w.try(ctx, tx, r)
+}
+
+func (w *writer) checkPolicies(ctx context.Context, tx *sql.Tx, r row) error {
+	mode := r.operation
+	if r.whole != nil { // it may take any statement
+		mode = opUpsert
+	}
+
+	if w.checkedPolicies == nil {
+		w.checkedPolicies = map[*layout]bool{}
+	}
+	w.checkedPolicies[r.layout] = true
+	return w.db.CheckPolicies(ctx, tx, r.table, mode)
 }

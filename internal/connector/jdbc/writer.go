@@ -43,8 +43,9 @@ type writer struct {
 	moves   unavailable.Moves[storedRow]
 
 	// What the open transaction has found. It counts only if that is the one to be committed.
-	refused     []row
-	differences []difference
+	refused         []row
+	differences     []difference
+	checkedPolicies map[*layout]bool
 }
 
 // The reasons to write a batch in another way.
@@ -94,6 +95,7 @@ func (w *writer) transact(ctx context.Context, rows []row, write func(context.Co
 
 	w.refused = nil
 	w.differences = nil
+	w.checkedPolicies = nil
 	return err
 }
 
