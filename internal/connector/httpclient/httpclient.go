@@ -102,9 +102,6 @@ func (c *Client) Do(ctx context.Context, method, target string, header http.Head
 		}
 		return nil, connect.Retriable(err)
 	}
-	if retryafter.IsOutage(r.Status) {
-		c.http.CloseIdleConnections() // the server may be demoted, and the address may lead to another by now
-	}
 	return r, nil
 }
 

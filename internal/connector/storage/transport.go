@@ -6,8 +6,6 @@ import (
 	"io"
 	"net/http"
 	"time"
-
-	"github.com/klamm/klamm/internal/foundation/retryafter"
 )
 
 // silenceTimeout is how long a request may go without moving a byte. A slow transfer may take any time.
@@ -15,7 +13,7 @@ const silenceTimeout = time.Minute
 
 var errSilent = fmt.Errorf("the store was silent for %s", silenceTimeout)
 
-// watchedTransport gives up on a server that falls silent, and leaves one that reports an outage.
+// watchedTransport gives up on a server that falls silent, and leaves a name node on standby, which answers 403.
 type watchedTransport struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
@@ -45,8 +43,7 @@ func (t watchedTransport) RoundTrip(q *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 
-	// A name node on standby answers 403.
-	mayBeDemoted := retryafter.IsOutage(response.StatusCode) || response.StatusCode == http.StatusForbidden
+	mayBeDemoted := response.StatusCode == http.StatusForbidden
 
 	silence.Reset(silenceTimeout)
 	response.Body = watchedBody{ReadCloser: response.Body, silence: silence, closed: func() {

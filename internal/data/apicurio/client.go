@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -21,6 +22,7 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/foundation/retryafter"
 )
 
 const (
@@ -41,6 +43,8 @@ type Options struct {
 	Header http.Header
 	// TLS is for https URLs; nil trusts the system's authorities.
 	TLS *tls.Config
+	// Dial replaces the network. It may be nil.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // Client has the requests that converters need. It is not safe for concurrent use.
@@ -61,8 +65,14 @@ func New(o Options) (*Client, error) {
 		return nil, err
 	}
 
+	direct := &http.Transport{
+		Proxy:           http.ProxyFromEnvironment,
+		DialContext:     o.Dial,
+		TLSClientConfig: o.TLS,
+		IdleConnTimeout: requestTimeout,
+	}
 	client := &http.Client{
-		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: o.TLS, IdleConnTimeout: requestTimeout},
+		Transport: new(retryafter.Pauses).Transport(direct),
 		Timeout:   requestTimeout,
 		// A redirect could take the login to another host.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -185,13 +195,31 @@ func (c *Client) authorize(q *http.Request) (err error) {
 	}
 
 	if !c.token.Valid() {
-		c.token, err = c.options.OAuth.Token(context.WithValue(q.Context(), oauth2.HTTPClient, c.http))
+		c.token, err = c.newToken(q.Context())
 		if err != nil {
 			return fmt.Errorf("get an OAuth2 token: %.300s", err.Error())
 		}
 	}
 	c.token.SetAuthHeader(q)
 	return nil
+}
+
+// newToken sends the secret in a header, and in the body if the provider refuses that. The library would also try the body
+// after an outage, and then report a wrong secret.
+func (c *Client) newToken(ctx context.Context) (*oauth2.Token, error) {
+	ctx = context.WithValue(ctx, oauth2.HTTPClient, c.http)
+	login := c.options.OAuth
+
+	login.AuthStyle = oauth2.AuthStyleInHeader
+	token, err := login.Token(ctx)
+
+	refusal, isAnswered := errors.AsType[*oauth2.RetrieveError](err)
+	if !isAnswered || retryafter.IsOutage(refusal.Response.StatusCode) {
+		return token, err
+	}
+
+	login.AuthStyle = oauth2.AuthStyleInParams
+	return login.Token(ctx)
 }
 
 // Ping tries the connection and the login.

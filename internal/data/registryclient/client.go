@@ -42,7 +42,8 @@ type Options struct {
 	Transport http.RoundTripper
 	// Timeout limits one request; 0 means 30 seconds.
 	Timeout time.Duration
-	// RateLimitWait is how much longer a request may take while the registry asks it to wait. With 0, it fails at once.
+	// RateLimitWait is how much longer a request may take while the registry asks it to wait. With 0, a refusal is
+	// returned, and only the next request waits.
 	RateLimitWait time.Duration
 }
 
@@ -66,9 +67,8 @@ func New(o Options) (*Client, error) {
 		direct.TLSClientConfig = o.TLS
 		o.Transport = direct
 	}
-	if o.RateLimitWait > 0 {
-		o.Transport = &repeatingTransport{next: o.Transport, maxWait: o.RateLimitWait}
-	}
+	o.Transport = &repeatingTransport{next: o.Transport, maxWait: o.RateLimitWait}
+
 	opts := []sr.ClientOpt{
 		sr.URLs(urls...),
 		sr.UserAgent("klamm"),

@@ -4,6 +4,7 @@ package retryafter
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"strconv"
 	"sync"
@@ -28,7 +29,8 @@ type Pauses struct {
 	resumeAt map[string]time.Time // by host
 }
 
-// Transport returns a transport that holds back all requests to a host for as long as that has asked in an outage. It repeats
+// Transport returns a transport that holds back all requests to a host for as long as that has asked in an outage. After a
+// server's error it connects again, because the server may be demoted, and the address may lead to another by now. It repeats
 // nothing, so it goes below whatever does. All transports of p share their pauses.
 func (p *Pauses) Transport(next http.RoundTripper) http.RoundTripper {
 	return transport{pauses: p, next: next}
@@ -97,7 +99,21 @@ func (t transport) RoundTrip(q *http.Request) (*http.Response, error) {
 		t.pauses.Extend(q.URL.Host, parse(response.Header.Get(header)))
 		response.Header.Del(header) // Azure's SDK would give up if the pause is longer than its own
 	}
+	if response.StatusCode >= http.StatusInternalServerError {
+		response.Body = lastBody{ReadCloser: response.Body, transport: t}
+	}
 	return response, nil
+}
+
+// lastBody closes the idle connections once its own is among them.
+type lastBody struct {
+	io.ReadCloser
+	transport transport
+}
+
+func (b lastBody) Close() error {
+	defer b.transport.CloseIdleConnections()
+	return b.ReadCloser.Close()
 }
 
 // CloseIdleConnections lets http.Client reach that method of the next transport.
