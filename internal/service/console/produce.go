@@ -105,6 +105,8 @@ func produceRecord(q *request) (any, error) {
 	if r.Topic = body.Topic; !r.HasPartition {
 		r.Partition = -1
 	}
+	key := keyAsJSON(r)
+
 	if body.EncodeKey || body.EncodeValue {
 		err = budget.FromContext(q.ctx).Charge("the record", budget.JSONBytes(r.Key)+budget.JSONBytes(r.Value))
 	}
@@ -123,6 +125,16 @@ func produceRecord(q *request) (any, error) {
 	}
 	if int(r.Partition) >= len(target.Partitions) {
 		return nil, failure.MissingPartition(r.Topic, r.Partition, len(target.Partitions))
+	}
+
+	if body.EncodeKey && r.Key != nil && r.Value == nil {
+		tombstones, err := q.tombstonesFor(r, key)
+		if err != nil {
+			return nil, err
+		}
+		if len(tombstones) > 0 {
+			return q.write(tombstones...)
+		}
 	}
 	return q.write(&r.Record)
 }
@@ -172,7 +184,9 @@ func replayRecord(q *request) (any, error) {
 	return q.write(copied)
 }
 
-func (q *request) write(r *kgo.Record) (at position, err error) {
+// write writes records to one topic, and returns where one of them is.
+func (q *request) write(all ...*kgo.Record) (at position, err error) {
+	topic := all[0].Topic
 	cl, err := q.connectWriter(q.ctx)
 	if err != nil {
 		return at, err
@@ -180,17 +194,19 @@ func (q *request) write(r *kgo.Record) (at position, err error) {
 	defer cl.Close()
 	w := records.NewWriter(q.ctx, cl, nil, nil)
 	defer w.Close()
-	w.FitBatchesTo(q.ctx, r.Topic)
-	w.Write(r, func(written *kgo.Record) { at = position{written.Partition, written.Offset} })
+	w.FitBatchesTo(q.ctx, topic)
+	for _, r := range all {
+		w.Write(r, func(written *kgo.Record) { at = position{written.Partition, written.Offset} })
+	}
 	w.Flush()
-	f := w.Failure(r.Topic)
+	f := w.Failure(topic)
 	if f == nil {
 		return at, nil
 	}
-	if f.What = "could not write to topic " + r.Topic; f.Code == failure.CodeAuth {
+	if f.What = "could not write to topic " + topic; f.Code == failure.CodeAuth {
 		// A user who may write nowhere is refused a producer id, with an error about the cluster.
 		f.Why = "you lack the permission write on it"
-		f.Try = fmt.Sprintf("klamm acl grant %s write topic:%s", humanize.Quote(cmp.Or(q.session.user, "USER")), r.Topic)
+		f.Try = fmt.Sprintf("klamm acl grant %s write topic:%s", humanize.Quote(cmp.Or(q.session.user, "USER")), topic)
 	}
 	return position{}, f
 }
