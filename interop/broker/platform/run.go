@@ -70,9 +70,6 @@ func operate(ctx context.Context, o options) (err error) {
 func (r *run) takeSteps(ctx context.Context) error {
 	deadline := time.Now().Add(r.duration)
 	chosen := slices.DeleteFunc(slices.Clone(steps), func(s step) bool { return !r.steps.MatchString(s.name) })
-	if r.duration == 0 && r.steps.String() == "" { // the short form has no time for more clusters
-		chosen = slices.DeleteFunc(chosen, func(s step) bool { return s.name == "declare" || s.name == "failover" })
-	}
 	if len(chosen) == 0 {
 		return fmt.Errorf("no step matches %s; README.md lists them", r.steps)
 	}

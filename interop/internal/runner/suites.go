@@ -181,9 +181,10 @@ var suites = []suite{
 		long:  []string{"MEGABYTES=500", "THROTTLE=10"},
 	},
 	{
-		name: "tiers", folder: "broker/tiers", seconds: 80, klammOnly: true,
+		name: "tiers", folder: "broker/tiers", seconds: 120, klammOnly: true,
 		needs: []*need{newClients, brokerJars, streamsJars},
 		wants: []want{optional(minIO, "minio", "seaweedfs")},
+		short: []string{"POINTS=1"},
 		long:  []string{"STORES=minio seaweedfs azurite", "ROUNDS=4", "OUTAGE=8s", "OBJECTS=2100", "POINTS=5"},
 	},
 	{
@@ -201,12 +202,14 @@ var suites = []suite{
 	{
 		name: "queues", folder: "broker/queues", seconds: 120, klammOnly: true,
 		needs: []*need{newClients, npm, clientsOf("broker/queues", maven)},
+		short: []string{"WORKERS=command|java"},
 		long:  []string{"LONG=90s", "RESTART=.", "JOBS=100000", "KILLS=6", "SLOW=20s"},
 	},
 	{
-		name: "platform", folder: "broker/platform", seconds: 190, klammOnly: true, alone: true,
+		name: "platform", folder: "broker/platform", seconds: 50, klammOnly: true, alone: true,
 		needs: []*need{postgres},
 		wants: []want{optional(streamsJars)},
+		short: []string{"STEPS=restart|settings|disaster|export"},
 		long:  []string{"DURATION=30m", "LAST=1626602c", "FAILOVERS=3"},
 	},
 	{
@@ -214,8 +217,9 @@ var suites = []suite{
 		needs: []*need{linux, postgres},
 	},
 	{
-		name: "aged", folder: "broker/aged", seconds: 110, klammOnly: true, alone: true,
+		name: "aged", folder: "broker/aged", seconds: 60, klammOnly: true, alone: true,
 		needs: []*need{linux},
+		short: []string{"STEPS=consume|health|lists|metrics|console|kill|backup|restore"},
 		long:  []string{"PERCENT=100", "COMPARE=true", "LAST=1626602c"},
 	},
 	{
@@ -243,7 +247,7 @@ var suites = []suite{
 		name: "registry", folder: "broker/registry", seconds: 15, broker: givenOnKafka, klammOnly: true,
 	},
 	{
-		name: "reports", folder: "broker/reports", seconds: 240, klammOnly: true, aloneWhenLong: true,
+		name: "reports", folder: "broker/reports", seconds: 80, klammOnly: true, aloneWhenLong: true,
 		needs: []*need{brokerJars},
 		short: []string{"PLACES=beside"},
 		long:  []string{"LIMIT=30s"},
@@ -385,7 +389,7 @@ var suites = []suite{
 		long:  []string{"ROUNDS=2"},
 	},
 	{
-		name: "sql-capture", folder: "sql/capture", seconds: 130, klammOnly: true,
+		name: "sql-capture", folder: "sql/capture", seconds: 60, klammOnly: true,
 		needs: []*need{postgres, psql, mariaDB},
 		wants: []want{optional(mySQL, "mysql")},
 		short: []string{"ROUNDS=1", "ONLY=shop"},
