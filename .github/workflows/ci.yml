@@ -22,7 +22,9 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [test, sim, oracle, race, lint, cross, interop]
+        step: [test, sim, oracle, lint, cross, interop]
+        include:
+          - step: race # it has a machine of its own here, so it adds no time
 
     # The suites install Debian's packages, and some create namespaces, mounts and control groups.
     container:

@@ -83,7 +83,12 @@ func (api *userAPIs) describeUserScramCredentials(c *rpc.Call, q *wire.DescribeU
 
 		info := wire.DescribeUserScramCredentialsResponseCredentialInfo{Mechanism: s.Mechanism, Iterations: s.Iterations}
 		if keys != nil {
-			stored := scram.Credential{Salt: s.Salt, StoredKey: s.StoredKey, ServerKey: s.ServerKey, Iterations: int(s.Iterations)}
+			stored := scram.Credential{
+				Salt:       s.Salt,
+				StoredKey:  s.StoredKey,
+				ServerKey:  s.ServerKey,
+				Iterations: int(s.Iterations),
+			}
 			info.Tags = wire.OneTag(tagged.Credential, keys.field(s.Name, scram.Mechanism(s.Mechanism), stored))
 		}
 		found[s.Name].CredentialInfos = append(found[s.Name].CredentialInfos, info)

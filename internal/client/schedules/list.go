@@ -42,7 +42,7 @@ type Schedule struct {
 	// Key and Value are the first 200 bytes of the job's as text, or nil.
 	Key   *string `json:"key"`
 	Value *string `json:"value"`
-	// Digest is that of its whole Definition.
+	// Digest covers its whole Definition.
 	Digest string `json:"-"`
 }
 

@@ -17,7 +17,7 @@ import (
 )
 
 // Fence takes a transactional id away from whatever producer has it, once. It returns CONCURRENT_TRANSACTIONS while the last
-// transaction ends. timeout is that of later transactions, in milliseconds.
+// transaction ends. timeout applies to later transactions, in milliseconds.
 func Fence(ctx context.Context, cl *client.Client, id string, timeout int32) error {
 	return fence(ctx, cl, kadm.DescribedTransaction{TxnID: id, TimeoutMillis: timeout, ProducerID: -1, ProducerEpoch: -1})
 }

@@ -26,7 +26,8 @@ func TestTheClientKeepsTheContractForOutages(t *testing.T) {
 			transport := &http.Transport{DialContext: network.Dial}
 			t.Cleanup(transport.CloseIdleConnections)
 
-			cl, err := New(Options{URLs: []string{login.Address}, User: "ann", Password: login.Password("right"), Transport: transport})
+			password := login.Password("right")
+			cl, err := New(Options{URLs: []string{login.Address}, User: "ann", Password: password, Transport: transport})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -55,7 +55,7 @@ type Node struct {
 	Down     bool `json:"down,omitempty"`
 	// RebuildAt is when the replicas of a node that is down are rebuilt elsewhere; zero for never.
 	RebuildAt time.Time `json:"rebuild_at,omitzero"`
-	// Stranded counts those of them that cannot be rebuilt as the cluster is now, and StrandedReason says why.
+	// Stranded counts the ones that cannot be rebuilt as the cluster is now, and StrandedReason says why.
 	Stranded       int    `json:"stranded_replicas,omitempty"`
 	StrandedReason string `json:"stranded_reason,omitempty"`
 	// Stale says that it has not reported recently, so its bytes and rates may be old or missing.

@@ -32,7 +32,7 @@ type OAuth struct {
 	Refresh time.Duration
 	// Retry and MostRetry bound the time between two attempts to fetch them.
 	Retry, MostRetry time.Duration
-	// Options are those of the login module; see [Provider.Client].
+	// Options come from the login module; see [Provider.Client].
 	Options map[string]string
 }
 

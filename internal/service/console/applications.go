@@ -60,7 +60,8 @@ func listApplications(q *request) (any, error) {
 	for i, a := range page {
 		rows[i] = applicationRow{
 			Name: a.Group, State: a.State, Type: a.Type, Members: len(a.Members), InternalTopics: len(a.InternalTopics),
-			Lag: lags[i].Lag, LagSeconds: lags[i].LagSeconds, Unknown: lags[i].Unknown, Query: a.Query, Views: viewsOf(queries[a.Group]),
+			Lag: lags[i].Lag, LagSeconds: lags[i].LagSeconds, Unknown: lags[i].Unknown,
+			Query: a.Query, Views: viewsOf(queries[a.Group]),
 		}
 	}
 
@@ -178,7 +179,9 @@ func topicsOf(q *request, graph applications.Topology, names []string) ([]topics
 func applicationVersion(a applications.Application) string {
 	var committed []string
 	if len(a.Members) == 0 {
-		committed = client.Map(a.Offsets, func(o groups.Offset) string { return fmt.Sprint(o.Topic, " ", o.Partition, " ", o.Committed) })
+		committed = client.Map(a.Offsets, func(o groups.Offset) string {
+			return fmt.Sprint(o.Topic, " ", o.Partition, " ", o.Committed)
+		})
 	}
 	return versionOf(a.Group, a.InternalTopics, committed)
 }

@@ -142,7 +142,11 @@ func saveConnector(q *request) (any, error) {
 	case err != nil:
 		return nil, err
 	case len(d.unknown) > 0:
-		return nil, &failure.Error{Code: failure.CodeConfig, What: strings.Join(d.unknown, ", ") + " cannot be saved", Why: maskedMessage}
+		return nil, &failure.Error{
+			Code: failure.CodeConfig,
+			What: strings.Join(d.unknown, ", ") + " cannot be saved",
+			Why:  maskedMessage,
+		}
 	case !d.replace:
 		return nil, d.scrub(d.worker.Create(q.ctx, spec.Creation{Name: d.name, Config: d.values()}))
 	}

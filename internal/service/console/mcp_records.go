@@ -67,8 +67,10 @@ func getKey(q *request) (any, error) {
 func queryTool() tool {
 	return tool{
 		name: "query",
-		description: "Runs one SELECT in standard SQL on the records that exist now, for up to " + humanize.Duration(changeTimeout) + ". " +
-			"Any topic is a table; put a name with dots or dashes in double quotes. Aggregate or filter instead of reading many rows. " +
+		description: "Runs one SELECT in standard SQL on the records that exist now, for up to " +
+			humanize.Duration(changeTimeout) + ". " +
+			"Any topic is a table; put a name with dots or dashes in double quotes. " +
+			"Aggregate or filter instead of reading many rows. " +
 			"It also takes DESCRIBE of a source, and SHOW STREAMS, TABLES, VIEWS, QUERIES and FUNCTIONS.",
 		resource: "sql",
 		arguments: []argument{

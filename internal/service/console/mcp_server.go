@@ -158,8 +158,9 @@ func (q *request) answer(t tool) (answer []byte, err error) {
 	if answer, err = marshal(result); len(answer) > maxAnswerBytes {
 		return nil, &failure.Error{
 			Code: failure.CodeUsage,
-			What: fmt.Sprintf("the result has %s, and the limit is %s", humanize.Bytes(int64(len(answer))), humanize.Bytes(maxAnswerBytes)),
-			Try:  "ask for less, with a filter, a lower limit or a single partition",
+			What: fmt.Sprintf("the result has %s, and the limit is %s",
+				humanize.Bytes(int64(len(answer))), humanize.Bytes(maxAnswerBytes)),
+			Try: "ask for less, with a filter, a lower limit or a single partition",
 		}
 	}
 	return answer, err

@@ -12,7 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/data/registryclient"
 )
 
-// tools returns what the site offers to assistants. It leaves out those of the services that are off.
+// tools returns what the site offers to assistants. A service that is off has no tools.
 func (s *site) tools() []tool {
 	all := slices.Concat(diagnosisTools(), topicTools())
 	if s.o.Registry[registryclient.KeyURL] != "" {
@@ -51,9 +51,10 @@ func diagnosisTools() []tool {
 		resource:    "cluster",
 		handle:      checkEverything,
 	}, {
-		name:        "explain",
-		description: "Says why a consumer group, a queue, a topic, a partition, a transaction or a SQL query does not move, and what to do.",
-		resource:    "explanation",
+		name: "explain",
+		description: "Says why a consumer group, a queue, a topic, a partition, a transaction or a SQL query " +
+			"does not move, and what to do.",
+		resource: "explanation",
 		arguments: []argument{
 			nameArgument("Its name, or a partition such as orders:3."),
 			{
@@ -90,11 +91,12 @@ func topicTools() []tool {
 			argument{name: "sort", description: "A minus reverses the order.", choices: []any{"name", "-bytes", "-records", "-rate"}}),
 		handle: listTopics,
 	}, {
-		name:        "describe_topic",
-		description: "Shows a topic's health, the settings that differ from the defaults, and its partitions with replicas and offsets.",
-		resource:    "topic",
-		arguments:   paged("partitions", nameArgument("The topic.")),
-		handle:      pageOfTopic,
+		name: "describe_topic",
+		description: "Shows a topic's health, the settings that differ from the defaults, " +
+			"and its partitions with replicas and offsets.",
+		resource:  "topic",
+		arguments: paged("partitions", nameArgument("The topic.")),
+		handle:    pageOfTopic,
 	}, {
 		name:        "list_topic_groups",
 		description: "Lists the groups that read a topic, with their lag in it.",
@@ -115,7 +117,10 @@ func schemaTools() []tool {
 		name:        "get_schema",
 		description: "Returns a version of a subject's schema.",
 		resource:    "subject",
-		arguments:   []argument{nameArgument("The subject."), {name: "version", description: "The default is the latest.", min: 1, max: math.MaxInt32}},
+		arguments: []argument{
+			nameArgument("The subject."),
+			{name: "version", description: "The default is the latest.", min: 1, max: math.MaxInt32},
+		},
 		handle: func(q *request) (any, error) {
 			q.query.Set("version", cmp.Or(q.query.Get("version"), "latest"))
 			return showSchema(q)

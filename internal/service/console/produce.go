@@ -203,7 +203,9 @@ func (q *request) write(all ...*kgo.Record) (at position, err error) {
 	if f == nil {
 		return at, nil
 	}
-	if f.What = "could not write to topic " + topic; f.Code == failure.CodeAuth {
+
+	f.What = "could not write to topic " + topic
+	if f.Code == failure.CodeAuth {
 		// A user who may write nowhere is refused a producer id, with an error about the cluster.
 		f.Why = "you lack the permission write on it"
 		f.Try = fmt.Sprintf("klamm acl grant %s write topic:%s", humanize.Quote(cmp.Or(q.session.user, "USER")), topic)

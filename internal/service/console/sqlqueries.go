@@ -36,7 +36,7 @@ func listQueries(q *request) (any, error) {
 		row["statement"] = inOneLine(row["statement"])
 		row["group"] = groups.OfQuery(running, row["id"])
 		if group := details[row["id"]].Group; slices.ContainsFunc(running, func(g groups.Summary) bool { return g.Group == group }) {
-			row["group"] = group // that of a view is named after its pool
+			row["group"] = group // a view's group is named after its pool
 		}
 		row["trouble"] = details[row["id"]].Trouble()
 		row["view"] = client.Deref(details[row["id"]].View).Name

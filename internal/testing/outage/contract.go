@@ -178,7 +178,7 @@ func (c *trial) survives(fault Fault) {
 	c.finish()
 }
 
-// reconnects breaks the open connections, and then each answer of the next step in turn, including those of the handshake.
+// reconnects breaks the open connections, and then each answer of the next step in turn, including the handshake's.
 func (c *trial) reconnects() {
 	c.copyNext()
 

@@ -19,7 +19,7 @@ type Network struct {
 }
 
 // InMemory returns a network without sockets, which lets time pass in a bubble of testing/synctest. Its addresses look
-// like those of loopback, because some clients allow plain HTTP only there.
+// like loopback addresses, because some clients allow plain HTTP only there.
 func InMemory() *Network { return &Network{listeners: map[string]*memnet.Listener{}} }
 
 // Listen returns a listener at a new address, which is closed when the test ends.

@@ -14,7 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/tagged"
 )
 
-// Digests returns the digest of the batch at an offset of each partition. A leader may leave any out, as those of 0.7 always do.
+// Digests returns the digest of the batch at an offset of each partition. A leader may leave any out, as 0.7 always does.
 func (l *Layout) Digests(ctx context.Context, offsets map[mirrors.PartitionID]int64) Answers[mirroring.Digest] {
 	type digests = Answers[mirroring.Digest]
 

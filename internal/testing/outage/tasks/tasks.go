@@ -156,7 +156,12 @@ func newEnv(t *testing.T, c connect.Connector, properties map[string]string) con
 		t.Fatal(err)
 	}
 
-	return connect.Env{Name: "test", Config: config, Logger: slog.New(slog.DiscardHandler), CheckPath: func(string) error { return nil }}
+	return connect.Env{
+		Name:      "test",
+		Config:    config,
+		Logger:    slog.New(slog.DiscardHandler),
+		CheckPath: func(string) error { return nil },
+	}
 }
 
 func compare(items []string, count int) error {
