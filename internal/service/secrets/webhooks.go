@@ -8,8 +8,11 @@ import (
 	"sync"
 )
 
-// minTokenBytes is the length from which a part of a URL may be a token on its own.
-const minTokenBytes = 16
+// From these lengths, a part of a URL may be a token on its own: if it has digits, or else capitals.
+const (
+	minTokenBytes     = 8
+	minMixedCaseBytes = 16
+)
 
 var webPatterns = sync.OnceValue(func() (p struct{ start, origin, publicName, variable, piece *regexp.Regexp }) {
 	p.start = regexp.MustCompile(`(?i)^\s*https?://`)
@@ -50,7 +53,8 @@ func mayBeSecret(end string) bool {
 
 // isToken reports whether a part of a URL looks random. A plain word may be a topic's name, which messages have to show.
 func isToken(piece string) bool {
-	return len(piece) >= minTokenBytes && (strings.ContainsAny(piece, "0123456789") || piece != strings.ToLower(piece))
+	return len(piece) >= minTokenBytes && strings.ContainsAny(piece, "0123456789") ||
+		len(piece) >= minMixedCaseBytes && piece != strings.ToLower(piece)
 }
 
 // pathSpellings returns the forms in which a message may repeat the path at a place in a value.
@@ -79,6 +83,9 @@ func pathSpellings(value string, at span) (forms []string) {
 		if plain, err := url.PathUnescape(form); err == nil {
 			forms = append(forms, plain, (&url.URL{Path: plain}).EscapedPath())
 		}
+
+		// As an answer quotes it in a query, in JSON and in HTML.
+		forms = append(forms, url.QueryEscape(form), strings.ReplaceAll(form, "/", `\/`), strings.ReplaceAll(form, "/", "&#x2F;"))
 	}
 
 	slices.Sort(forms)
