@@ -12,11 +12,15 @@ import (
 // policiesQuery returns a command among $2 that the row-level security of table $1 may refuse whatever the row is, or null.
 //
 // A command needs a permissive policy, and passes all restrictive ones. So it counts as open if it has a permissive policy that
-// is fair, and no restrictive one that is not. A policy is fair if it reads a column of the table, or accepts every row.
+// is fair, and no restrictive one that is not. A policy is fair if it accepts every row, or if it reads a column of the table
+// and no setting that the session lacks.
 const policiesQuery = `WITH policies AS (
 		SELECT command, polpermissive AS permissive, coalesce(expression = 'true' OR expression <> 'false' AND EXISTS (
 			SELECT FROM pg_depend WHERE classid = 'pg_policy'::regclass AND objid = p.oid
 				AND refobjid = polrelid AND refobjsubid > 0
+		) AND NOT EXISTS (
+			SELECT FROM regexp_matches(expression, 'current_setting[(]''([^'']+)', 'g') setting
+			WHERE coalesce(current_setting(setting[1], true), '') = ''
 		), NOT polpermissive) AS fair
 		FROM pg_policy p
 		JOIN (VALUES ('INSERT', 'a'), ('UPDATE', 'w'), ('SELECT', 'r')) c (command, code) ON polcmd::text IN (code, '*')
@@ -59,7 +63,7 @@ func (db *DB) CheckPolicies(ctx context.Context, tx *sql.Tx, t Table, mode strin
 
 	if closed.Valid {
 		return fmt.Errorf("the row-level security of table %s may refuse every row; give the user a policy for %s that "+
-			"depends on the row's columns, or the attribute BYPASSRLS", t, closed.String)
+			"depends on the row's columns, and set each setting that it reads; or give the user BYPASSRLS", t, closed.String)
 	}
 	return nil
 }

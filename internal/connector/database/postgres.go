@@ -179,7 +179,7 @@ func classifyPostgres(err error) errorClass {
 	}
 	switch {
 	// A key twice, a bad value, a constraint, a view's check, too large for an index, too deeply nested, a trigger's exception.
-	case is("21", "22", "23", "44", "54000", "54001", "P0001"):
+	case is("21", "22", "23", "44", "54000", "54001", "P0"):
 		return badRow
 	case IsPolicyRefusal(err):
 		return badRow
@@ -187,6 +187,8 @@ func classifyPostgres(err error) errorClass {
 		return badDefinition
 	case is("08", "25006", "40", "53", "55P03", "57", "58"): // the connection, a standby, a deadlock, resources, a lock, a shutdown, I/O
 		return outage
+	case refusal.Routine == "exec_stmt_raise" && !is("28", "42"): // a trigger may choose any code; these two are about rights
+		return badRow
 	}
 	return failure
 }

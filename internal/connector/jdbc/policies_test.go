@@ -15,6 +15,7 @@ func TestRowLevelSecurityRejectsARecordOnlyIfItIsToBlame(t *testing.T) {
 		reads   = "CREATE POLICY reads ON $T FOR SELECT USING (true)"
 		odd     = "CREATE POLICY odd ON $T AS RESTRICTIVE USING (id <> 2)"
 		shut    = "CREATE POLICY shut ON $T AS RESTRICTIVE USING (false)"
+		tenant  = "CREATE POLICY tenant ON $T USING (id % 2 = current_setting('app.tenant', true)::int)"
 		audit   = `CREATE TABLE $T_log (id int); ALTER TABLE $T_log ENABLE ROW LEVEL SECURITY; GRANT ALL ON $T_log TO $T;
 			CREATE FUNCTION $T() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO $T_log VALUES (1); RETURN NEW; END';
 			CREATE TRIGGER audit BEFORE INSERT ON $T FOR EACH ROW EXECUTE FUNCTION $T()`
@@ -31,9 +32,11 @@ func TestRowLevelSecurityRejectsARecordOnlyIfItIsToBlame(t *testing.T) {
 		{mode: "update", setup: []string{byName, "INSERT INTO $T VALUES (1, 'old'), (2, 'old')"}, want: "[2] 1,a 2,old"},
 		{mode: "upsert", setup: []string{byName, "INSERT INTO $T VALUES (3, 'bad')"}, want: "[2 3] 1,a 3,bad"},
 		{mode: "insert", setup: []string{"CREATE POLICY open ON $T TO $T USING (true)", odd}, want: "[2] 1,a 3,c"},
+		{mode: "insert", setup: []string{tenant, "ALTER USER $T SET app.tenant = 1"}, want: "[2] 1,a 3,c"},
 
 		{mode: "insert", setup: []string{byName, "REVOKE INSERT ON $T FROM $T"}, fails: "42501"},
 		{mode: "insert", fails: "a policy for INSERT"},
+		{mode: "insert", setup: []string{tenant}, fails: "a policy for INSERT"},
 		{mode: "insert", setup: []string{"CREATE POLICY other ON $T TO pg_monitor USING (id > 0)"}, fails: "a policy for INSERT"},
 		{mode: "insert", setup: []string{"CREATE POLICY boss ON $T USING (current_user = 'boss')"}, fails: "a policy for INSERT"},
 		{mode: "insert", setup: []string{byName + " WITH CHECK (false)"}, fails: "a policy for INSERT"},
