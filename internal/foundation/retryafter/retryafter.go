@@ -3,6 +3,7 @@ package retryafter
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -17,6 +18,9 @@ const header = "Retry-After"
 
 // maxPause limits the pause that a server may ask for, so that one wrong header stops nothing for hours.
 const maxPause = 5 * time.Minute
+
+// ErrPaused means that a request was not sent, because it could not wait for the end of a pause.
+var ErrPaused = errors.New("the server has asked for a pause")
 
 // IsOutage reports whether a status says that the same request may succeed later.
 func IsOutage(status int) bool {
@@ -73,7 +77,7 @@ func (p *Pauses) Extend(host string, pause time.Duration) {
 }
 
 func errPaused(pause time.Duration, cause error) error {
-	return fmt.Errorf("the server has asked for a pause of %s: %w", pause.Round(time.Second), cause)
+	return fmt.Errorf("%w of %s: %w", ErrPaused, pause.Round(time.Second), cause)
 }
 
 type transport struct {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/klamm/klamm/internal/foundation/retryafter"
 )
 
 // Error is an error in a response.
@@ -19,6 +21,8 @@ type Error struct {
 	Code, Message string
 	// Region is the bucket's region, if the response names it.
 	Region string
+	// AsksForPause says that the response has the header Retry-After.
+	AsksForPause bool `xml:"-"`
 }
 
 // Error returns the code and the message.
@@ -53,19 +57,41 @@ func IsTransient(err error) bool {
 	return e.Status >= 500 || e.lingers() || isTransientCode(e.Code)
 }
 
-// isTransientCode reports whether a code asks for a retry whatever its status, which is often 400. These are the codes
-// that AWS's SDKs retry, and the codes for a body that was damaged in transit.
-func isTransientCode(code string) bool {
+// IsThrottling reports whether err says that the server has asked for fewer requests.
+func IsThrottling(err error) bool {
+	if errors.Is(err, retryafter.ErrPaused) {
+		return true
+	}
+
+	e, ok := errors.AsType[*Error](err)
+	return ok && (IsThrottlingStatus(e.Status, e.AsksForPause) || isThrottlingCode(e.Code))
+}
+
+// IsThrottlingStatus reports whether a status asks for fewer requests. Without Retry-After, a 503 may be any outage.
+func IsThrottlingStatus(status int, asksForPause bool) bool {
+	return status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable && asksForPause
+}
+
+func isThrottlingCode(code string) bool {
 	switch strings.TrimPrefix(code, "KMS.") { // S3 passes on the errors of the key service
 	case "SlowDown", "Throttling", "ThrottlingException", "ThrottledException", "EC2ThrottledException",
 		"RequestThrottled", "RequestThrottledException", "TooManyRequestsException", "RequestLimitExceeded",
-		"LimitExceededException", "BandwidthLimitExceeded", "ProvisionedThroughputExceededException",
-		"PriorRequestNotComplete", "TransactionInProgressException",
+		"LimitExceededException", "BandwidthLimitExceeded", "ProvisionedThroughputExceededException":
+		return true
+	}
+	return false
+}
+
+// isTransientCode reports whether a code asks for a retry whatever its status, which is often 400. These are the codes
+// that AWS's SDKs retry, and the codes for a body that was damaged in transit.
+func isTransientCode(code string) bool {
+	switch strings.TrimPrefix(code, "KMS.") {
+	case "PriorRequestNotComplete", "TransactionInProgressException",
 		"RequestTimeout", "RequestTimeoutException", "InternalError", "IDPCommunicationError", "InvalidIdentityToken",
 		"BadDigest", "IncompleteBody":
 		return true
 	}
-	return false
+	return isThrottlingCode(code)
 }
 
 // lingers reports whether the error passes, but takes longer than a request's retries: it waits for DNS, for new
@@ -86,7 +112,11 @@ func ReadResponse(response *http.Response) ([]byte, error) {
 	}
 
 	// S3's error is the whole document, the token service's is one level down, and other services give no reason.
-	e := &Error{Status: response.StatusCode, Region: response.Header.Get("X-Amz-Bucket-Region")}
+	e := &Error{
+		Status:       response.StatusCode,
+		Region:       response.Header.Get("X-Amz-Bucket-Region"),
+		AsksForPause: AsksForPause(response),
+	}
 	_ = xml.Unmarshal(data, e)
 	_ = xml.Unmarshal(data, &struct{ Error *Error }{e})
 	return nil, e

@@ -104,6 +104,8 @@ func explainS3(op Operation, err error) (remedy string, reason error) {
 		return RemedyArchived, ErrArchived
 	case response != nil && response.Status == http.StatusForbidden:
 		return "allow " + rightFor(op) + " for the server's credentials", ErrDenied
+	case aws.IsThrottling(err):
+		return RemedyThrottled, ErrThrottled
 	case aws.IsTransient(err), errors.Is(err, s3.ErrNotS3), response != nil && response.Code == "":
 		return "check that the store runs, and " + keyEndpoint, nil
 	}

@@ -41,6 +41,7 @@ type cloud struct {
 	throttles   bool // every other request
 	hasExpired  bool
 	proxyStatus int
+	refuses     func(http.ResponseWriter) // every request
 	requests    int
 	issued      int // tokens, which are numbered, and due for renewal at once
 	oldestToken int
@@ -75,6 +76,8 @@ func (c *cloud) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	number, err := strconv.Atoi(token)
 
 	switch {
+	case c.refuses != nil:
+		c.refuses(w)
 	case c.proxyStatus != 0:
 		http.Error(w, "<html>"+q.URL.String(), c.proxyStatus)
 	case c.throttles && c.requests%2 == 1 && c.isAzure:

@@ -24,10 +24,15 @@ var (
 	ErrCredentials = errors.New("the credentials are wrong or missing")
 	// ErrDenied means that the credentials lack the right for an operation.
 	ErrDenied = errors.New("access is denied")
+	// ErrThrottled means that the store has asked for fewer requests, also after the retries.
+	ErrThrottled = errors.New("the store is throttling requests")
 )
 
 // RemedyArchived is the remedy for [ErrArchived].
 const RemedyArchived = "restore the object from the archive, and keep the bucket's lifecycle rules away from these objects"
+
+// RemedyThrottled is the remedy for [ErrThrottled].
+const RemedyThrottled = "if that lasts, reduce the load on the store, or have its limits raised"
 
 // Operation is what a caller asked of a store.
 type Operation string

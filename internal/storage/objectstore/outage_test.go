@@ -136,3 +136,59 @@ func TestNoCallFailsAtOneBrokenConnection(t *testing.T) {
 		}
 	}
 }
+
+// openRefusing opens a store that gives every request the same answer.
+func openRefusing(t *testing.T, name string, refuse func(http.ResponseWriter)) objectstore.Store {
+	network := outage.InMemory()
+	relay := outage.NewRelay(t, network, network.Serve(t, &cloud{refuses: refuse}))
+	web := aws.NewHTTPClient(&http.Transport{DialContext: network.Dial})
+	t.Cleanup(web.CloseIdleConnections)
+
+	remote, err := openers[name](t, relay.Addr(), web)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return objectstore.Timely{Store: remote}
+}
+
+func askForPause(seconds string) func(http.ResponseWriter) {
+	return func(w http.ResponseWriter) {
+		w.Header().Set("Retry-After", seconds)
+		http.Error(w, "<html>", http.StatusServiceUnavailable)
+	}
+}
+
+func TestAStoreThatKeepsThrottlingSaysSo(t *testing.T) {
+	for name, code := range map[string]string{"S3": "SlowDown", "Google": "SlowDown", "Azure": "ServerBusy"} {
+		for i, c := range []struct {
+			answer    func(http.ResponseWriter)
+			throttles bool
+		}{
+			{answer(http.StatusServiceUnavailable, code), true},
+			{answer(http.StatusTooManyRequests, ""), true},
+			{askForPause("1"), true},
+			{answer(http.StatusServiceUnavailable, "ServiceUnavailable"), false},
+		} {
+			synctest.Test(t, func(t *testing.T) {
+				for _, err := range everything(t.Context(), openRefusing(t, name, c.answer)) {
+					text := errorText(err)
+					if strings.Contains(text, "is throttling") != c.throttles || strings.Contains(text, "; check") == c.throttles {
+						t.Errorf("%s, answer %d: %v", name, i, err)
+					}
+				}
+			})
+		}
+	}
+}
+
+// Google is left out, because its mocked token service has the bucket's host, and so shares the pause.
+func TestAPauseThatOutlastsACallIsThrottling(t *testing.T) {
+	for _, name := range []string{"S3", "Azure"} {
+		synctest.Test(t, func(t *testing.T) {
+			_, err := openRefusing(t, name, askForPause("60")).Get(t.Context(), "a", 10)
+			if !errors.Is(err, objectstore.ErrThrottled) {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
+	}
+}

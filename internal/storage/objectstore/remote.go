@@ -137,6 +137,8 @@ func (r *Remote) fail(ctx context.Context, op Operation, key string, err error) 
 	switch {
 	case errors.Is(reason, ErrNotFound), errors.Is(reason, ErrNoBucket):
 		err = reason
+	case errors.Is(reason, ErrThrottled) && ctx.Err() != nil:
+		err = fmt.Errorf("%w (%w)", reason, ctx.Err())
 	case reason != nil:
 		err = fmt.Errorf("%w (%w)", reason, err)
 	case errors.Is(ctx.Err(), context.Canceled):

@@ -72,6 +72,12 @@ func (t transport) send(q *http.Request) (*http.Response, error) {
 		return nil, aws.Outage{Err: err}
 	}
 
+	// The errors of minio-go lack the headers, and only Retry-After tells throttling from an outage.
+	if response.StatusCode == http.StatusServiceUnavailable {
+		_, err := aws.ReadResponse(response)
+		return nil, err
+	}
+
 	response.Body = struct {
 		io.Reader
 		io.Closer

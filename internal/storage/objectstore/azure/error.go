@@ -11,6 +11,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/bloberror"
 
+	"github.com/klamm/klamm/internal/security/aws"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
@@ -18,6 +19,8 @@ import (
 type refusal struct {
 	status int
 	code   bloberror.Code // empty in a proxy's answer
+	// asksForPause says that the answer has the header Retry-After.
+	asksForPause bool
 }
 
 func (r refusal) Error() string {
@@ -27,7 +30,11 @@ func (r refusal) Error() string {
 // translate shortens an error of the SDK, whose text has several lines, and may have a URL with the SAS.
 func translate(err error) error {
 	if response, ok := errors.AsType[*azcore.ResponseError](err); ok {
-		return refusal{response.StatusCode, bloberror.Code(response.ErrorCode)}
+		return refusal{
+			status:       response.StatusCode,
+			code:         bloberror.Code(response.ErrorCode),
+			asksForPause: aws.AsksForPause(response.RawResponse),
+		}
 	}
 
 	if failed, ok := errors.AsType[*azidentity.AuthenticationFailedError](err); ok {
@@ -68,6 +75,8 @@ func explain(op objectstore.Operation, err error) (remedy string, reason error) 
 	case answer.status == http.StatusForbidden:
 		return "give the server the role Storage Blob Data Contributor, or its SAS the permission to " + string(op),
 			objectstore.ErrDenied
+	case answer.code == bloberror.ServerBusy, aws.IsThrottlingStatus(answer.status, answer.asksForPause), aws.IsThrottling(err):
+		return objectstore.RemedyThrottled, objectstore.ErrThrottled
 	case answer.code == bloberror.InvalidHeaderValue:
 		return "the store may not know this version of Azure's API; Azurite needs --skipApiVersionCheck", nil
 	case errors.Is(err, errUnsorted):

@@ -56,6 +56,8 @@ func explain(_ objectstore.Operation, err error) (remedy string, reason error) {
 		return checkLogin, objectstore.ErrCredentials
 	case response != nil && response.Status == http.StatusForbidden:
 		return "give the server's account the role roles/storage.objectUser on the bucket", objectstore.ErrDenied
+	case aws.IsThrottling(err):
+		return objectstore.RemedyThrottled, objectstore.ErrThrottled
 	case aws.IsTransient(err), errors.Is(err, s3.ErrNotS3):
 		return "check the network to the store and to Google's token service", nil
 	}
