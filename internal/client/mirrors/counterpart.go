@@ -98,7 +98,8 @@ func (c Counterpart) narrow(s *Status) *Status {
 
 	s.MissingTopics = s.SourceLacks
 	s.SourceLacks = nil
-	s.ExcludedTopics = Excluded{}
+	s.ExcludedTopics = s.HomeExcluded
+	s.HomeExcluded = Excluded{}
 
 	// The notes speak from the home's side, and their remedies work only there.
 	s.Notes = nil

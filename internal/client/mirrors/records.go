@@ -232,8 +232,9 @@ type Status struct {
 	MissingTopics []string `json:"missing_topics,omitempty"`
 	// ExcludedTopics are the source's topics that the user's patterns leave out.
 	ExcludedTopics Excluded `json:"excluded_topics,omitzero"`
-	// SourceLacks are the home's topics that the mirror includes, and the source lacks. It is set only while topics are reversed.
-	SourceLacks []string `json:"source_lacks,omitempty"`
+	// SourceLacks and HomeExcluded say the same about the home's topics. They are set only while topics are reversed.
+	SourceLacks  []string `json:"source_lacks,omitempty"`
+	HomeExcluded Excluded `json:"home_excluded,omitzero"`
 	// MissingUsers are the SCRAM users that only the cluster with the originals has.
 	MissingUsers []string `json:"missing_users,omitempty"`
 	// UsersCompared says that both clusters have revealed their users.

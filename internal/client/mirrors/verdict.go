@@ -88,7 +88,7 @@ func (d *Description) judgeAll(status *Status) {
 		topics = forward
 	case len(topics) > 0:
 		missing = slices.Clone(status.SourceLacks)
-		excluded = Excluded{} // the failover is to the source, which has them
+		excluded = status.HomeExcluded
 	case len(d.Topics) > 0:
 		return
 	}
@@ -227,23 +227,32 @@ func (v *Verdict) summarize() string {
 		repeats += " in " + nameAll("group", v.RepeatingGroups)
 	}
 
-	lacks := []string{
-		nameAll("topic", v.MissingTopics), nameAll("group", v.MissingGroups), nameAll("login", v.MissingUsers),
-		v.ExcludedTopics.text(),
-	}
-	lacks = slices.DeleteFunc(lacks, func(part string) bool { return part == "" })
-
 	loses := "loses"
 	if v.CutSeconds != nil {
 		loses = "returns to the cut of " + humanize.Seconds(float64(*v.CutSeconds)) + " ago, loses or sets aside"
 	}
 
-	summary := fmt.Sprintf("a failover now %s %s, repeats %s, and lacks %s",
-		loses, v.Loses.text("records"), repeats, cmp.Or(strings.Join(lacks, "; "), "nothing"))
+	summary := fmt.Sprintf("a failover now %s %s, repeats %s, %s", loses, v.Loses.text("records"), repeats, v.lacksText())
 	if !v.UsersCompared {
 		summary += ", but logins could not be compared"
 	}
 	return summary
+}
+
+// lacksText returns the last clauses of the summary. Each kind has its own verb, because its names are a list already.
+func (v *Verdict) lacksText() string {
+	kinds := []string{
+		nameAll("topic", v.MissingTopics), nameAll("group", v.MissingGroups), nameAll("login", v.MissingUsers),
+		v.ExcludedTopics.text(),
+	}
+	kinds = slices.DeleteFunc(kinds, func(kind string) bool { return kind == "" })
+	if len(kinds) == 0 {
+		return "and lacks nothing"
+	}
+
+	clauses := client.Map(kinds, func(kind string) string { return "lacks " + kind })
+	clauses[len(clauses)-1] = "and " + clauses[len(clauses)-1]
+	return strings.Join(clauses, ", ")
 }
 
 // text describes the amount. what says what its seconds are of.

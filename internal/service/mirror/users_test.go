@@ -147,3 +147,46 @@ func TestAStandbyWithoutAnAuthorizerGetsNoUsersThatACLsRestrict(t *testing.T) {
 		f.awaitVerdict("lacks login alice")
 	})
 }
+
+func TestAStandbyNeverLacksAUserThatItCopies(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.billedStandby()
+
+		for _, user := range []string{"alice", "bob", "carol"} {
+			f.old.addUser(user)
+			f.await(user+" is copied", func(d *mirrors.Description) bool {
+				if len(d.Failover.MissingUsers) > 0 || len(d.Notes) > 0 {
+					t.Fatalf("%s: %v", d.Failover.Summary, d.Notes)
+				}
+
+				found, err := f.new.cl.Admin.DescribeUserSCRAMs(f.ctx, user)
+				return err == nil && len(found[user].CredInfos) > 0
+			})
+		}
+	})
+}
+
+func TestAMissingUserIsForgottenOnceCopiedOrAddedWithoutTheSource(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.billedStandby()
+		pauseAndAdd := func(user string) {
+			f.check(f.store.Pause(f.ctx, name))
+			f.old.addUser(user)
+			f.awaitVerdict("lacks login " + user)
+			for _, note := range f.describe().Notes {
+				if strings.Contains(note.Try, "user add") {
+					t.Errorf("the standby would stop following %s: %s", user, note.Try)
+				}
+			}
+		}
+
+		pauseAndAdd("alice")
+		f.check(f.store.Resume(f.ctx, name))
+		f.awaitVerdict("lacks nothing")
+
+		pauseAndAdd("bob")
+		f.old.KillAll()
+		f.new.addUser("bob")
+		f.awaitVerdict("lacks nothing")
+	})
+}

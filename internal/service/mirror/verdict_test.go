@@ -63,7 +63,7 @@ func TestTheVerdictOutlivesTheSourceAndTheInstance(t *testing.T) {
 		f.old.commit("late", "clicks", 0)
 		f.old.addUser("alice")
 
-		const rest = "of work (7 offsets) in group billing, and lacks topic taken; group late; login alice"
+		const rest = "of work (7 offsets) in group billing, lacks topic taken, lacks group late, and lacks login alice"
 		if v := f.awaitVerdict(rest); !v.AtRisk || *v.Loses.Offsets != 0 {
 			t.Errorf("%+v", v)
 		}
@@ -153,6 +153,38 @@ func TestAFailoverLacksTheTopicsThatTheMirrorExcludes(t *testing.T) {
 		f.create(mirrors.KeyTopicsInclude + "=orders")
 		if v := f.awaitVerdict("and lacks the excluded topic audit"); v.AtRisk || v.ExcludedTopics.Count != 1 {
 			t.Errorf("%+v", v)
+		}
+	})
+}
+
+func TestBothClustersNameWhatAReversedStandbyLacks(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, f *fixture) {
+		f.old.CreateTopic(t, "orders", 1, 1)
+		f.old.CreateTopic(t, "scratch-old", 1, 1)
+		f.start()
+		f.create(standby, mirrors.KeyTopicsExclude+"=__.*,scratch.*")
+		f.caughtUp()
+		f.awaitCut()
+		f.take(mirrors.Failover)
+		f.take(mirrors.Reverse)
+
+		f.old.CreateTopic(t, "taken", 1, 1)
+		f.old.mustWrite("taken", 0, "a=1")
+		for _, topic := range []string{"fresh", "scratch-new", "taken"} {
+			f.new.CreateTopic(t, topic, 1, 1)
+		}
+
+		sides := []*fixture{f, f.inOld()}
+		for _, side := range sides {
+			side.awaitVerdict("lacks topic taken, and lacks the excluded topic scratch-new")
+		}
+
+		f.check(f.store.Pause(f.ctx, name))
+		f.new.addUser("alice")
+		for _, side := range sides {
+			if v := side.awaitVerdict("lacks topic taken, lacks login alice, and lacks the excluded topic"); !v.AtRisk {
+				t.Errorf("%+v", v)
+			}
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/service/mirror/layout"
+	"github.com/klamm/klamm/internal/service/mirror/setup"
 )
 
 // usersInterval is the pause between two comparisons of the clusters' users.
@@ -16,35 +17,65 @@ const usersInterval = 10 * time.Second
 // missing is what a failover would lack besides records and offsets. It stays as it is while the source does not answer, because
 // that is when somebody asks.
 type missing struct {
-	topics, users []string
-	excluded      mirrors.Excluded
+	// ofHome is empty unless topics are reversed.
+	ofSource, ofHome uncopied
+
+	users         []string
 	usersCompared bool
 	// usersDue is when the users are compared again, and usersUnknown why that has last failed, or nil.
 	usersDue     time.Time
 	usersUnknown *mirrors.Note
 }
 
+// uncopied are the topics of one cluster that have no copy in the other.
+type uncopied struct {
+	included []string
+	excluded mirrors.Excluded
+}
+
 // findMissing finds the topics that have no copy, and the users that cannot log in where the copies are.
 func (r *Reconciler) findMissing(ctx context.Context, v *clusterView) {
 	m := &r.missing
 	if v.listsSource {
-		m.findTopics(v)
+		m.ofSource = v.uncopiedOf(v.source)
 	}
 
-	flowing := where(v.topics, (*mirrors.Topic).Flows)
-	if len(v.topics) > 0 && len(flowing) == 0 {
-		*m = missing{topics: m.topics, excluded: m.excluded}
-		return
-	}
-	if time.Now().Before(m.usersDue) {
-		return
+	m.ofHome = uncopied{}
+	if v.listsHome {
+		m.ofHome = v.uncopiedOf(v.home)
 	}
 
+	switch reversed, flows := direction(v.topics); {
+	case !flows:
+		*m = missing{ofSource: m.ofSource, ofHome: m.ofHome}
+	case !time.Now().Before(m.usersDue):
+		r.findMissingUsers(ctx, v, reversed)
+	}
+}
+
+func (v *clusterView) uncopiedOf(cluster *layout.Layout) uncopied {
+	var included, excluded []string
+	for name, t := range cluster.Topics {
+		switch {
+		case v.topics[name] != nil || t.Internal || t.Missing():
+		case v.definition.CopiesTopic(name):
+			included = append(included, name)
+		case v.definition.ExcludesTopic(name):
+			excluded = append(excluded, name)
+		}
+	}
+
+	slices.Sort(included)
+	slices.Sort(excluded)
+	return uncopied{included, mirrors.NewExcluded(excluded)}
+}
+
+func (r *Reconciler) findMissingUsers(ctx context.Context, v *clusterView, reversed bool) {
 	ctx, cancel := context.WithTimeout(ctx, layout.Timeout)
 	defer cancel()
 
-	forward := len(flowing) == 0 || slices.ContainsFunc(flowing, func(name string) bool { return !v.topics[name].Reversed })
-	users, unknown := v.link(!forward, true).MissingUsers(ctx)
+	m := &r.missing
+	users, unknown := v.link(reversed, true).MissingUsers(ctx)
 
 	m.usersUnknown = unknown
 	m.usersDue = time.Now().Add(refusedInterval)
@@ -52,39 +83,52 @@ func (r *Reconciler) findMissing(ctx context.Context, v *clusterView) {
 		return
 	}
 
-	m.usersDue = time.Now().Add(usersInterval)
-	if r.Definition.Standby && len(users) > 0 && !slices.Equal(users, m.users) {
+	// A standby copies new users before the status can name them. The next copy of the settings says why that has failed.
+	if r.Definition.Standby && !v.paused && len(users) > 0 && !slices.Equal(users, m.users) {
+		r.syncCluster(ctx, v)
 		r.hasNewUsers.Store(true)
-		m.usersDue = time.Time{} // the next poll finds them copied
 	}
 
-	m.users = append([]string(nil), users...) // nil if empty, as in a stored status
+	m.usersDue = time.Now().Add(usersInterval)
+	m.setUsers(users)
 	m.usersCompared = true
 }
 
-func (m *missing) findTopics(v *clusterView) {
-	m.topics = nil
-	var excluded []string
-	for name, t := range v.source.Topics {
-		switch {
-		case v.topics[name] != nil || t.Internal || t.Missing():
-		case v.definition.CopiesTopic(name):
-			m.topics = append(m.topics, name)
-		case v.definition.ExcludesTopic(name):
-			excluded = append(excluded, name)
-		}
+// forgetPresentUsers drops the missing users that have been copied or added since the comparison. It asks only the cluster with
+// the copies, so it also works once the other is lost.
+func (r *Reconciler) forgetPresentUsers(ctx context.Context) {
+	if len(r.missing.users) == 0 {
+		return
 	}
-	slices.Sort(m.topics)
-	slices.Sort(excluded)
-	m.excluded = mirrors.NewExcluded(excluded)
+
+	copies := r.Home
+	topics, _ := r.topics()
+	if reversed, _ := direction(topics); reversed {
+		if r.latest == nil {
+			return
+		}
+		copies = r.latest.source.Client
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, layout.Timeout)
+	defer cancel()
+
+	if users, unknown := setup.AbsentUsers(ctx, copies, r.missing.users); unknown == nil {
+		r.missing.setUsers(users)
+	}
 }
 
-// notes says what to do about missing users.
-func (m *missing) notes() (notes []mirrors.Note) {
+func (m *missing) setUsers(users []string) {
+	m.users = append([]string(nil), users...) // nil if empty, as in a stored status
+}
+
+// notes says what to do about missing users. A standby has its own note if it cannot copy them, and nobody should add them there,
+// because it stops following a user who has a password of their own.
+func (m *missing) notes(standby bool) (notes []mirrors.Note) {
 	if m.usersUnknown != nil {
 		notes = append(notes, *m.usersUnknown)
 	}
-	if len(m.users) == 0 {
+	if len(m.users) == 0 || standby {
 		return notes
 	}
 

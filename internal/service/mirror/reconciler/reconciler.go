@@ -70,12 +70,12 @@ type Reconciler struct {
 
 	// settingsNotes are those of the latest copy of the settings.
 	settingsNotes atomic.Pointer[[]mirrors.Note]
-	// wayBack is the result of the latest comparison with the source of reversed topics.
-	wayBack atomic.Pointer[setup.WayBack]
+	// wayBackNotes come from the latest comparison with the source of reversed topics.
+	wayBackNotes atomic.Pointer[[]mirrors.Note]
 	// cutReport is nil until a standby's reconciler has tried to take a cut.
 	cutReport atomic.Pointer[cutReport]
-	// hasNewUsers asks for a copy of the settings before it is due.
-	hasNewUsers atomic.Bool
+	// hasNewUsers asks for a copy of the settings before it is due, and hasCopiedUsers for a poll.
+	hasNewUsers, hasCopiedUsers atomic.Bool
 	// notStandby says why a mirror of a Klamm cluster has not become a standby, or is nil.
 	notStandby atomic.Pointer[failure.Error]
 	// failoverWaiting is what each topic has waited for in the latest attempt at a failover.
@@ -167,9 +167,10 @@ func (r *Reconciler) runPolls(ctx context.Context) {
 
 		round, cancel := context.WithTimeout(ctx, pollTimeout+3*r.mover.ExtraTime())
 		switch {
-		case time.Since(polled) >= interval, !maps.Equal(topics, known):
+		case r.hasCopiedUsers.Swap(false), time.Since(polled) >= interval, !maps.Equal(topics, known):
 			known, polled = topics, time.Now()
 			r.failure = r.poll(round)
+			r.forgetPresentUsers(ctx)
 			r.report(ctx)
 			r.updateCounterpart(round)
 			looked = time.Now()
@@ -336,6 +337,8 @@ func where(topics map[string]*mirrors.Topic, wanted func(*mirrors.Topic) bool) (
 func in(phase mirrors.Phase) func(*mirrors.Topic) bool {
 	return func(t *mirrors.Topic) bool { return t.Phase == phase }
 }
+
+func isReversed(t *mirrors.Topic) bool { return t.Reversed }
 
 func isInStep(t *mirrors.Topic) bool {
 	return t.Phase != mirrors.Copying && t.Phase != mirrors.Promoted

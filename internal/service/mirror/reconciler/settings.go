@@ -24,8 +24,7 @@ func (r *Reconciler) runSettings(ctx context.Context) {
 		notes := r.settingsNotes.Load()
 
 		// A step may have been the remedy of a note. And a step of reversed topics has to know what the source lacks now.
-		reversed := func(t *mirrors.Topic) bool { return t.Reversed }
-		hasWayBack := len(where(topics, reversed))+len(where(known, reversed)) > 0
+		hasWayBack := len(where(topics, isReversed))+len(where(known, isReversed)) > 0
 		outdated := (notes != nil && len(*notes) > 0 || hasWayBack) && !maps.Equal(topics, known)
 		if r.hasNewUsers.Swap(false) {
 			due = time.Time{}
@@ -38,7 +37,7 @@ func (r *Reconciler) runSettings(ctx context.Context) {
 		if v, err := r.describe(round); err == nil && !v.paused { // the poll reports a failure
 			notes := v.syncTopics(round, where(v.topics, (*mirrors.Topic).Flows))
 			r.settingsNotes.Store(new(append(notes, r.syncCluster(round, v)...)))
-			r.wayBack.Store(new(r.compareWayBack(round, v)))
+			r.wayBackNotes.Store(new(r.compareWayBack(round, v)))
 			known, due = topics, time.Now().Add(settingsInterval)
 		}
 		cancel()
@@ -89,17 +88,24 @@ func (r *Reconciler) syncUsers(ctx context.Context, link setup.Link) []mirrors.N
 	var copied []mirrors.Credential
 	r.Handle.View(func(m *mirrors.Stored) { copied = client.Deref(m.Users).Copied })
 
-	return link.SyncUsers(ctx, &r.knownKeys, copied, func(list []mirrors.Credential) error {
+	var changed bool
+	notes := link.SyncUsers(ctx, &r.knownKeys, copied, func(list []mirrors.Credential) error {
+		changed = true
 		return r.Handle.Update(ctx, func(m *mirrors.Stored) []statelog.Record {
 			return []statelog.Record{m.PutUsers(&mirrors.Users{Copied: list})}
 		})
 	})
+
+	if changed {
+		r.hasCopiedUsers.Store(true)
+	}
+	return notes
 }
 
 // compareWayBack says what the source lacks, if clients are to return there or have just done so.
-func (r *Reconciler) compareWayBack(ctx context.Context, v *clusterView) setup.WayBack {
-	if len(where(v.topics, func(t *mirrors.Topic) bool { return t.Reversed })) == 0 {
-		return setup.WayBack{}
+func (r *Reconciler) compareWayBack(ctx context.Context, v *clusterView) []mirrors.Note {
+	if len(where(v.topics, isReversed)) == 0 {
+		return nil
 	}
 
 	return v.link(true, false).CompareWayBack(ctx, r.Definition, r.createdACLs())

@@ -40,8 +40,8 @@ func (r *Reconciler) loadStatus() {
 	r.erasures[1].progress.Store(new(r.reported.HomeErasures))
 	r.groupsReadAt = r.reported.At
 	r.missing = missing{
-		topics:        r.reported.MissingTopics,
-		excluded:      r.reported.ExcludedTopics,
+		ofSource:      uncopied{r.reported.MissingTopics, r.reported.ExcludedTopics},
+		ofHome:        uncopied{r.reported.SourceLacks, r.reported.HomeExcluded},
 		users:         r.reported.MissingUsers,
 		usersCompared: r.reported.UsersCompared,
 	}
@@ -104,18 +104,15 @@ func (r *Reconciler) status() *mirrors.Status {
 	status.Notes = slices.Concat(r.lateWrites(topics), r.stalledSteps(status), r.startNotes, r.refusedNotes(), status.Notes)
 	status.Notes = append(status.Notes, r.counterpartNotes()...)
 	status.Notes = append(status.Notes, r.cutNotes(status, topics)...)
-	status.Notes = append(status.Notes, r.missing.notes()...)
+	status.Notes = append(status.Notes, r.missing.notes(r.Definition.Standby)...)
 	status.Notes = append(status.Notes, r.erasureNotes(topics)...)
-	if back := r.wayBack.Load(); back != nil {
-		status.Notes = append(status.Notes, back.Notes...)
-		status.SourceLacks = append(status.SourceLacks, back.Topics...)
-	}
-	if notes := r.settingsNotes.Load(); notes != nil {
-		status.Notes = append(status.Notes, *notes...)
-	}
+	status.Notes = append(status.Notes, client.Deref(r.wayBackNotes.Load())...)
+	status.Notes = append(status.Notes, client.Deref(r.settingsNotes.Load())...)
 
-	status.MissingTopics = r.missing.topics
-	status.ExcludedTopics = r.missing.excluded
+	status.MissingTopics = r.missing.ofSource.included
+	status.ExcludedTopics = r.missing.ofSource.excluded
+	status.SourceLacks = r.missing.ofHome.included
+	status.HomeExcluded = r.missing.ofHome.excluded
 	status.MissingUsers = r.missing.users
 	status.UsersCompared = r.missing.usersCompared
 	status.Deliveries = r.deliveries(topics)

@@ -27,7 +27,7 @@ func (r *Reconciler) discover(ctx context.Context, v *clusterView) {
 	case !r.Definition.Standby || flows && !reversed:
 		r.adoptNew(ctx, v, false)
 	case reversed:
-		r.discoverAtHome(ctx, v)
+		r.adoptNew(ctx, v, true)
 	}
 
 	grown := slices.DeleteFunc(where(v.topics, (*mirrors.Topic).Flows), func(name string) bool {
@@ -35,21 +35,6 @@ func (r *Reconciler) discover(ctx context.Context, v *clusterView) {
 		return len(original.Topics[name].Leaders) <= len(copied.Topics[name].Leaders)
 	})
 	v.syncTopics(ctx, grown) // the next copy of all settings reports what fails
-}
-
-// discoverAtHome is the part of discover that finds new topics, for a standby whose records flow to the source.
-func (r *Reconciler) discoverAtHome(ctx context.Context, v *clusterView) {
-	all, err := layout.All(ctx, r.Home)
-	if err != nil {
-		return // the next poll reports that
-	}
-
-	for name, t := range all.Topics {
-		if v.topics[name] == nil {
-			v.home.Topics[name] = t
-		}
-	}
-	r.adoptNew(ctx, v, true)
 }
 
 // adoptNew adopts the included topics that the source has, or else the home, and that have no record.

@@ -25,8 +25,8 @@ type clusterView struct {
 	topics       map[string]*mirrors.Topic
 	paused       bool
 	source, home *layout.Layout
-	// listsSource says that source has all topics, and not only the mirrored ones.
-	listsSource bool
+	// listsSource and listsHome say that a layout has all topics, and not only the mirrored ones.
+	listsSource, listsHome bool
 
 	// ends are the high watermarks of the originals at a time.
 	ends layout.Answers[int64]
@@ -38,8 +38,8 @@ type clusterView struct {
 	lacking map[string]string
 }
 
-// describe describes the source's topics, and the home's that are mirrored. It fails for a mirror that is gone, which would
-// otherwise find all of its topics anew.
+// describe describes the source's topics, and the home's that are mirrored, or all of them once a topic is reversed. It fails
+// for a mirror that is gone, which would otherwise find all of its topics anew.
 func (r *Reconciler) describe(ctx context.Context) (v *clusterView, err error) {
 	source, err := r.Source(ctx)
 	if err != nil {
@@ -85,7 +85,28 @@ func (r *Reconciler) describe(ctx context.Context) (v *clusterView, err error) {
 	if v.home, err = layout.Of(ctx, r.Home, names); err != nil {
 		return nil, fmt.Errorf("%w: %w", errHome, err)
 	}
+	if len(where(v.topics, isReversed)) > 0 {
+		if err := v.listHome(ctx); err != nil {
+			return nil, fmt.Errorf("%w: %w", errHome, err)
+		}
+	}
 	return v, nil
+}
+
+// listHome adds the home's topics that are not mirrored.
+func (v *clusterView) listHome(ctx context.Context) error {
+	all, err := layout.All(ctx, v.home.Client)
+	if err != nil {
+		return err
+	}
+
+	for name, t := range all.Topics {
+		if v.topics[name] == nil {
+			v.home.Topics[name] = t
+		}
+	}
+	v.listsHome = true
+	return nil
 }
 
 // side is where a topic has its original or its copy.

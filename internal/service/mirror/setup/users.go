@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/mirrors"
 	"github.com/klamm/klamm/internal/client/reconcile"
@@ -24,7 +25,8 @@ func (l Link) SyncUsers(ctx context.Context, known *KnownKeys, copied []mirrors.
 ) []mirrors.Note {
 	var n notes
 	if err := l.syncUsers(ctx, known, copied, remember); err != nil {
-		n.inform(reconcile.KindUser, "", "", "users are not copied: %s", failure.Text(err))
+		n.inform(reconcile.KindUser, "", "remove the cause; the mirror then copies them by itself",
+			"users are not copied: %s", failure.Text(err))
 	}
 	return n
 }
@@ -40,10 +42,13 @@ func (l Link) syncUsers(ctx context.Context, known *KnownKeys, copied []mirrors.
 
 	// A node of 0.7 hides all credentials, and its mirror service could not read the list.
 	if err := errors.Join(release.Require08(ctx, l.From), release.Require08(ctx, l.To)); err != nil {
-		if errors.Is(err, release.ErrNotRaised) {
-			return nil
+		if !errors.Is(err, release.ErrNotRaised) {
+			return err
 		}
-		return err
+		if missing, _ := l.MissingUsers(ctx); len(missing) > 0 {
+			return release.ErrNotRaised
+		}
+		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("in %s, %w", source, err)
@@ -156,12 +161,17 @@ func (l Link) MissingUsers(ctx context.Context) (users []string, unknown *mirror
 		return nil, nil
 	}
 
-	to := reconcile.Read(ctx, l.To, reconcile.Scope{Users: true})
+	return AbsentUsers(ctx, l.To, users)
+}
+
+// AbsentUsers returns the users in a list that the cluster with the copies lacks, or a note if it does not reveal its users.
+func AbsentUsers(ctx context.Context, copies *client.Client, users []string) (absent []string, unknown *mirrors.Note) {
+	to := reconcile.Read(ctx, copies, reconcile.Scope{Users: true})
 	if u := to.Failed(reconcile.KindUser); u != nil {
 		return nil, usersUnknown(u, destination)
 	}
 
-	return slices.DeleteFunc(users, func(name string) bool {
+	return slices.DeleteFunc(slices.Clone(users), func(name string) bool {
 		_, exists := slices.BinarySearch(to.Users, name)
 		return exists
 	}), nil

@@ -13,19 +13,11 @@ import (
 // namedChanges is how many things a note names.
 const namedChanges = 10
 
-// WayBack is what clients would find changed if they returned to a mirror's source.
-type WayBack struct {
-	// Topics are those that the source lacks.
-	Topics []string
-	// Notes name these topics, and the ACLs and quotas that differ.
-	Notes []mirrors.Note
-}
-
-// CompareWayBack compares the home, which is From, with the source. A mirror copies back only the records and the settings of
-// its reversed topics. created are the ACLs that it has copied from the source.
+// CompareWayBack names the topics, ACLs and quotas that clients would find changed if they returned from the home, which is From,
+// to the source. created are the ACLs that the mirror has copied from the source.
 //
 // The notes only inform, because the home may have topics and rights that were never meant for the source.
-func (l Link) CompareWayBack(ctx context.Context, d *mirrors.Definition, created []acl.Entry) WayBack {
+func (l Link) CompareWayBack(ctx context.Context, d *mirrors.Definition, created []acl.Entry) []mirrors.Note {
 	scope := reconcile.Scope{ACLs: true, Quotas: true}
 	home, src := reconcile.Read(ctx, l.From, scope), reconcile.Read(ctx, l.To, scope)
 
@@ -36,9 +28,9 @@ func (l Link) CompareWayBack(ctx context.Context, d *mirrors.Definition, created
 		}
 	}
 
-	topics := l.lackingTopics(ctx, d)
 	if !d.Standby { // a standby copies them, or says why it cannot
-		tell(reconcile.KindTopic, topics, "before clients return, copy those that they need with klamm topic replay",
+		tell(reconcile.KindTopic, l.lackingTopics(ctx, d),
+			"before clients return, copy those that they need with klamm topic replay",
 			"the source lacks topics of this cluster, which are not copied back")
 	}
 
@@ -62,7 +54,7 @@ func (l Link) CompareWayBack(ctx context.Context, d *mirrors.Definition, created
 	tell(reconcile.KindACL, revoked, "revoke them in the source too", "the source still has ACLs that were revoked here")
 	tell(reconcile.KindACL, granted, "grant those that clients need in the source too", "the source lacks ACLs of this cluster")
 	tell(reconcile.KindQuota, quotas, "set them in the source too", "the source lacks quotas of this cluster")
-	return WayBack{Topics: topics, Notes: n}
+	return n
 }
 
 // lackingTopics returns the included topics that only From has. It returns none without both lists, which the reconciler reports.
