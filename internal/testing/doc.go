@@ -15,6 +15,7 @@
 //   - sqlserver: a SQL server without listeners, for suites and benchmarks (sqlserver.go)
 //   - capturetest: plays the worker's part for one task of change data capture (worker.go)
 //   - outage: the contract of every connection to another system, behind a relay that injects faults (contract.go)
+//   - pgserver: PostgreSQL servers that a test stops, copies or promotes (pgserver.go)
 //   - shoppb: generated Protobuf messages for the tests of the serdes (shop/order.proto)
 //   - guide: checks that the Go code in the manual is code that tests run, and runs the programs for plain
 //     Kafka clients (guide.go)

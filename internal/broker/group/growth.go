@@ -106,10 +106,10 @@ func (r *run) firstOffset(id string, t *metadata.Topic) (offset, bool) {
 
 	start := offset{leaderEpoch: -1, topicID: t.ID, expires: -1}
 	for _, o := range r.offsetsIn(id, t) {
-		switch {
+		switch _, isMarked := jobs.NoteOf(o.metadata); {
 		case !o.topicID.IsZero() && o.topicID != t.ID: // they belong to an earlier topic of this name
 			return offset{}, false
-		case o.metadata == jobs.Mark:
+		case isMarked:
 			start.metadata = jobs.Mark
 		case jobs.HasCommitted(o.metadata): // a stream task begins at the start by itself, and would take this for a reset
 			return offset{}, false

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -78,8 +79,9 @@ func (f *fixture) pick(sqlite, postgres, mysql string) string {
 type source struct {
 	*fixture
 	connect.SourceTask
-	pairs   []string
-	offsets map[string]map[string]any
+	pairs     []string
+	offsets   map[string]map[string]any
+	checkLoss func(connect.Loss) error
 }
 
 func (f *fixture) source(pairs ...string) *source {
@@ -89,8 +91,11 @@ func (f *fixture) source(pairs ...string) *source {
 }
 
 func (s *source) open() (err error) {
+	env := s.env(jdbc.Source{}, s.pairs...)
+	env.CheckLoss = s.checkLoss
+
 	s.SourceTask, err = jdbc.Source{}.OpenSource(s.Context(), connect.SourceEnv{
-		Env:      s.env(jdbc.Source{}, s.pairs...),
+		Env:      env,
 		Offset:   func(partition map[string]any) map[string]any { return s.offsets[fmt.Sprint(partition)] },
 		Progress: func(connect.Progress) {},
 	})
@@ -124,7 +129,7 @@ func (s *source) poll() []connect.Record {
 			s.offsets[fmt.Sprint(r.SourcePartition)] = r.SourceOffset
 		}
 	}
-	return records
+	return slices.DeleteFunc(records, func(r connect.Record) bool { return r.SourcePartition["klamm.history"] != nil })
 }
 
 // ids returns the field id of the next batch.

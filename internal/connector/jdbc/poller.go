@@ -46,6 +46,7 @@ type poller struct {
 	unsaved bool
 
 	position position
+	history  sourceHistory
 	due      time.Time
 	changed  connect.Tally[string] // the inexact values of each column
 	schema   *connect.Schema       // of the last result, kept while it stays the same
@@ -224,7 +225,10 @@ func (p *poller) query(ctx context.Context) (*result, error) {
 	}
 
 	last, err := p.passFence(ctx)
-	if last == nil {
+	if err != nil || p.fence != nil {
+		return nil, err
+	}
+	if ok, err := p.checkHistory(ctx, last != nil); !ok || last == nil {
 		return nil, err
 	}
 	return p.read(ctx, last)

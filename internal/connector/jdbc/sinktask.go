@@ -17,6 +17,7 @@ const maxLayouts = 1000
 // sinkTask is a task of either sink.
 type sinkTask struct {
 	*sinkOptions
+	*sinkHistory
 	db       *database.DB
 	env      connect.SinkEnv
 	detector *unavailable.Detector
@@ -43,6 +44,11 @@ func openSink(ctx context.Context, env connect.SinkEnv, o *sinkOptions) (connect
 		return nil, err
 	}
 
+	history := &sinkHistory{db: db, env: env.Env, trails: map[connect.TopicPartition]trail{}}
+	if history.server, err = db.OpenHistory(ctx); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+
 	if o.defaults != nil {
 		o.defaults.Warn = env.Warn
 	}
@@ -51,10 +57,11 @@ func openSink(ctx context.Context, env connect.SinkEnv, o *sinkOptions) (connect
 	maxRows := max(int(env.Config.Int("batch.size")), 1)
 	return &sinkTask{
 		sinkOptions: o,
+		sinkHistory: history,
 		db:          db,
 		env:         env,
 		detector:    unavailable.NewDetector(env.Config),
-		writer:      &writer{db: db, maxRows: maxRows, reject: env.Reject, report: found.add},
+		writer:      &writer{db: db, history: history, maxRows: maxRows, reject: env.Reject, report: found.add},
 		differences: found,
 		guard:       &positionGuard{db: db, env: env, ends: map[tablePartition]int64{}},
 		layouts:     map[layoutKey]*layout{},
@@ -75,6 +82,10 @@ func (t *sinkTask) Put(ctx context.Context, records []connect.Record) (err error
 	}()
 
 	if err := t.db.FollowZone(ctx); err != nil {
+		return err
+	}
+
+	if err := t.sinkHistory.prepare(ctx); err != nil {
 		return err
 	}
 

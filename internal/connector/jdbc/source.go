@@ -122,7 +122,12 @@ func userQuery(c connect.Config) string { return strings.TrimRight(c.String("que
 func (Source) CanReplay(c connect.Config) bool { return c.String("mode") != modeBulk }
 
 // CheckOffset implements connect.OffsetChecker.
-func (Source) CheckOffset(_ connect.Config, _, offset map[string]any) error {
+func (Source) CheckOffset(_ connect.Config, partition, offset map[string]any) error {
+	if partition[partitionHistory] != nil {
+		_, err := parseMark(offset)
+		return err
+	}
+
 	_, err := parsePosition(offset, time.UTC)
 	return err
 }
@@ -207,10 +212,19 @@ func (t *sourceTask) addPollers(ctx context.Context) (err error) {
 		return err
 	}
 
+	history, err := t.db.OpenHistory(ctx)
+	if err != nil {
+		return err
+	}
+
 	blindSpots := map[string]bool{}
 	for _, table := range tables {
 		p, err := newPoller(ctx, t.db, t.env, table)
 		if err != nil {
+			return err
+		}
+
+		if err := p.loadHistory(history, t.env); err != nil {
 			return err
 		}
 
@@ -229,6 +243,10 @@ func (t *sourceTask) addPollers(ctx context.Context) (err error) {
 // Poll implements connect.SourceTask.
 func (t *sourceTask) Poll(ctx context.Context) (records []connect.Record, err error) {
 	p := t.pollers[0]
+	if p.history.stop != nil {
+		return nil, p.history.stop
+	}
+
 	if t.result == nil {
 		// The first query has found no row to carry an offset, and a restart must not choose a later beginning.
 		if p.unsaved && !p.due.IsZero() {
@@ -251,13 +269,15 @@ func (t *sourceTask) Poll(ctx context.Context) (records []connect.Record, err er
 		p.unsaved = p.unsaved && len(records) == 0
 		if t.result.hasMore() {
 			t.env.Progress(connect.Progress{Step: "reading " + p.name, Done: t.result.count})
-			return records, nil
+			return p.withMark(records), nil
 		}
 	}
 
 	t.result = nil
-	t.reschedule(p)
-	return records, nil
+	if p.history.stop == nil {
+		t.reschedule(p)
+	}
+	return p.withMark(records), nil
 }
 
 // query shows it in the status if the database takes long, for example because it waits for a lock. The caller's next report

@@ -37,6 +37,7 @@ type row struct {
 // writer writes the rows of a task, each batch in one transaction.
 type writer struct {
 	db      *database.DB
+	history *sinkHistory
 	maxRows int
 	reject  func(connect.Record, error) error
 	report  func(difference)
@@ -86,7 +87,7 @@ func (w *writer) transact(ctx context.Context, rows []row, write func(context.Co
 
 	before := w.moves.Clone()
 	if err = write(ctx, tx, rows); err == nil {
-		err = w.commit(ctx, tx, rows)
+		err = w.history.commit(ctx, tx, rows, func() error { return w.commit(ctx, tx, rows) })
 	}
 	if err != nil {
 		_ = tx.Rollback() // a lost connection rolls back too

@@ -14,6 +14,22 @@ import (
 // stream task that has no other entry of Klamm's.
 const Mark = "klamm>job"
 
+// WithNote returns the Mark, followed by a sink's note if it has one.
+func WithNote(note string) string {
+	if note == "" {
+		return Mark
+	}
+	return Mark + " " + note
+}
+
+// NoteOf returns the note in metadata from WithNote. It reports false for any other metadata.
+func NoteOf(metadata string) (string, bool) {
+	if mark, note, _ := strings.Cut(metadata, " "); mark == Mark {
+		return note, true
+	}
+	return "", false
+}
+
 // IsGroup reports whether a group has the name of a scheduler's, a sink connector's or a SQL query's. Such a group stays a
 // job's when an operator sets its offsets, which replaces their metadata.
 func IsGroup(id string) bool {
@@ -27,6 +43,7 @@ func IsGroup(id string) bool {
 func HasCommitted(metadata string) bool {
 	m, _ := taskmeta.Parse(metadata)
 	isOwn := func(e taskmeta.Entry) bool { return strings.HasPrefix(e.Name, "klamm") }
+	_, isMarked := NoteOf(metadata)
 
-	return metadata == Mark || slices.ContainsFunc(m.Entries, isOwn)
+	return isMarked || slices.ContainsFunc(m.Entries, isOwn)
 }

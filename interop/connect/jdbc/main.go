@@ -91,6 +91,12 @@ func (s *server) start(ctx context.Context, name, dir string, port int) error {
 func (s *server) test(ctx context.Context) error {
 	cmd := exec.CommandContext(ctx, "go", "test", "-count=1", "./internal/connector/jdbc")
 	cmd.Env = append(os.Environ(), "KLAMM_TEST_DATABASES="+s.url)
+
+	// The tests of failover start servers of their own.
+	if bins, _ := filepath.Glob("/usr/lib/postgresql/*/bin"); len(bins) > 0 && s.db.Name == "PostgreSQL" {
+		cmd.Env = append(cmd.Env, "KLAMM_TEST_POSTGRES_BIN="+bins[0])
+	}
+
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}

@@ -17,7 +17,6 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/kafka/loss"
 	"github.com/klamm/klamm/internal/kafka/member"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/connect/spec"
@@ -51,12 +50,14 @@ type sink struct {
 	handled   offsets    // after the last record that was put, dropped or skipped
 	stored    offsets    // what may be committed
 	committed offsets
+	notes     notes // of the committed offsets
 	restores  map[connect.TopicPartition]connect.Restore
 	batch     []connect.Record // for reuse
 	polled    []*kgo.Record
 	rejected  []rejection // by the current call of Put
 
 	hasNewStarts bool // stored has an offset from chooseStarts that is not committed yet
+	omitsNotes   bool // the cluster has refused a note for its length
 }
 
 // rejection is a bad record that is tolerated.
@@ -68,6 +69,7 @@ type rejection struct {
 func (t *Task) runSink(stop, work context.Context, plugin connect.Sink) (err error) {
 	s := &sink{Task: t, stop: stop, work: work, starts: offsets{}, handled: offsets{}, stored: offsets{}, committed: offsets{}}
 	s.restores = map[connect.TopicPartition]connect.Restore{}
+	s.notes = notes{}
 	if s.deadLetters, err = openDeadLetters(stop, t); err != nil {
 		return KafkaError(err)
 	}
@@ -88,6 +90,7 @@ func (t *Task) runSink(stop, work context.Context, plugin connect.Sink) (err err
 		kgo.WithDecompressor(s.fetches),
 		kgo.WithHooks(s.fetches),
 		kgo.KeepControlRecords(), // so that the committed offset passes the marker of the last transaction
+		kgo.OnOffsetsFetched(s.readNotes),
 		kgo.AdjustFetchOffsetsFn(s.assign),
 		kgo.OnPartitionsRevoked(func(_ context.Context, cl *kgo.Client, revoked map[string][]int32) { s.revoke(cl, revoked) }),
 		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, lost map[string][]int32) { s.revoke(nil, lost) }),
@@ -158,6 +161,7 @@ func (s *sink) loop(cl *kgo.Client) error {
 		limit = max(1, min(limit, limiter.MaxBatch()))
 	}
 	flushes := pacer{interval: flushInterval}
+	verifications := pacer{interval: verifyInterval}
 	commits := pacer{interval: s.Spec.Worker.Config.Millis("offset.flush.interval.ms")}
 	shareMemory := s.fetchLimiter(cl)
 	for s.stop.Err() == nil {
@@ -172,6 +176,11 @@ func (s *sink) loop(cl *kgo.Client) error {
 			defer recycle(polled)
 			if err := errors.Join(s.copy(cl, polled), s.fetchError(cl, fetches), s.fetches.large.check()); err != nil {
 				return err
+			}
+			if len(polled) == 0 && verifications.isDue() {
+				if err := verifications.run(s.verify); err != nil {
+					return err
+				}
 			}
 			eager, ok := s.task.(connect.EagerCommitter)
 			needsCommit := ok && eager.NeedsCommit()
@@ -380,9 +389,10 @@ func (s *sink) commit(cl *kgo.Client) error {
 
 // tryCommit commits the offsets that have changed.
 func (s *sink) tryCommit(cl *kgo.Client) (err error) {
+	current := s.currentNotes()
 	changed := map[string]map[int32]kgo.EpochOffset{}
 	for p, offset := range s.stored {
-		if committed, ok := s.committed[p]; ok && committed == offset {
+		if committed, ok := s.committed[p]; ok && committed == offset && current[p] == s.notes[p] {
 			continue
 		}
 		if changed[p.Topic] == nil {
@@ -394,7 +404,7 @@ func (s *sink) tryCommit(cl *kgo.Client) (err error) {
 		s.hasNewStarts = false
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(loss.KeepingOffsets(s.work), commitTimeout)
+	ctx, cancel := context.WithTimeout(withNotes(s.work, current), commitTimeout)
 	defer cancel()
 	cl.CommitOffsetsSync(ctx, changed, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, failed error) {
 		if err = failed; err != nil {
@@ -406,8 +416,13 @@ func (s *sink) tryCommit(cl *kgo.Client) (err error) {
 			}
 		}
 	})
+	if errors.Is(err, kerr.OffsetMetadataTooLarge) && !s.omitsNotes {
+		s.omitNotes()
+		return s.tryCommit(cl)
+	}
 	if err == nil {
 		maps.Copy(s.committed, s.stored)
+		maps.Copy(s.notes, current)
 	}
 	return err
 }
@@ -427,6 +442,7 @@ func (s *sink) assign(_ context.Context, fetched map[string]map[int32]kgo.Offset
 			}
 		}
 		slices.SortStableFunc(added, comparePartitions)
+		s.adopt(added, fetched)
 		if err := s.askStarts(added); err != nil {
 			return err
 		}
@@ -482,6 +498,7 @@ func (s *sink) revoke(cl *kgo.Client, revoked map[string][]int32) {
 			for _, state := range []offsets{s.starts, s.handled, s.stored, s.committed} {
 				delete(state, p)
 			}
+			s.forget(p)
 			delete(s.restores, p) // a restore removes the task from its group
 		}
 	}
