@@ -46,6 +46,9 @@ type Env struct {
 	AllowsListener func(address netip.AddrPort) bool
 	// ShowWarning adds a warning to the task's status. It may be nil, so call [Env.Warn] instead.
 	ShowWarning func(text string)
+	// ShowStall shows in the task's status why it makes no progress, until end is called. It may be nil, so call [Env.Stall]
+	// instead.
+	ShowStall func(reason string) (end func())
 	// CheckLoss returns an error unless an operator has accepted the loss. It may be nil, so call [Env.Lose] instead.
 	CheckLoss func(Loss) error
 }
@@ -70,6 +73,15 @@ func (e Env) Warn(message string, args ...any) {
 	}
 
 	e.ShowWarning(message)
+}
+
+// Stall tells the user that the task makes no progress although no call has failed, as when it has long waited for a lock. The
+// status and the cluster's health show the reason like an outage, until the task calls end. Any goroutine may call both.
+func (e Env) Stall(reason string) (end func()) {
+	if e.ShowStall == nil {
+		return func() {}
+	}
+	return e.ShowStall(reason)
 }
 
 // Splitter is a connector that divides its work among tasks. Without it, a source has one task and a sink has tasks.max.

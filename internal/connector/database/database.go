@@ -211,6 +211,20 @@ func (db *DB) Disconnect() {
 	db.SetMaxIdleConns(1)
 }
 
+// BeginWrite begins a transaction that the server ends, with its locks, if the client falls silent in it.
+func (db *DB) BeginWrite(ctx context.Context) (*sql.Tx, error) {
+	tx, err := db.BeginTx(ctx, nil)
+	if err != nil || db.limitIdle == "" {
+		return tx, err
+	}
+
+	if _, err := tx.ExecContext(ctx, fmt.Sprintf(db.limitIdle, idleLimit(db.env.Config).Milliseconds())); err != nil {
+		_ = tx.Rollback()
+		return nil, err
+	}
+	return tx, nil
+}
+
 // Select runs a query whose values must keep all their digits.
 func (db *DB) Select(ctx context.Context, query string, args ...any) (*sql.Rows, error) {
 	if !db.roundsText {

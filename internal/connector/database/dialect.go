@@ -41,6 +41,9 @@ type Dialect struct {
 	readsUncommitted bool
 	// checkDeferred is nil if the database defers no constraints.
 	checkDeferred func(context.Context, *sql.Tx) (DeferredCheck, error)
+	// limitIdle is the format of a statement that limits the pauses in a transaction, in milliseconds. It is empty if the
+	// session has such a limit, or needs none.
+	limitIdle string
 	// roundsText is set if only prepared statements return all digits of a float.
 	roundsText bool
 

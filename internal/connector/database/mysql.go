@@ -2,16 +2,13 @@ package database
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
 	"database/sql"
-	sqldriver "database/sql/driver"
 	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	driver "github.com/go-sql-driver/mysql"
@@ -125,7 +122,7 @@ func openMySQL(t target) (*sql.DB, error) {
 	if err := errors.Join(err, config.Apply(driver.TinyInt1IsBool(false))); err != nil {
 		return nil, err
 	}
-	connector, err := MySQLConnector(config, SilenceTimeout(t.env.Config))
+	connector, err := MySQLConnector(config, t.env)
 	if err != nil {
 		return nil, err
 	}
@@ -141,38 +138,6 @@ func MySQLConfig(address, user, password string) *driver.Config {
 	config.MaxAllowedPacket = 0 // ask the server
 	config.Params = map[string]string{"time_zone": "'+00:00'"}
 	return config
-}
-
-// MySQLConnector returns a connector whose connections end if the server is silent for longer than a timeout.
-func MySQLConnector(config *driver.Config, timeout time.Duration) (sqldriver.Connector, error) {
-	watch := silenceWatch{timeout: timeout, isWorking: askMySQL(config)}
-
-	watched := config.Clone()
-	watched.DialFunc = watch.wrap(new(net.Dialer).DialContext)
-	return driver.NewConnector(watched)
-}
-
-// askMySQL returns a silenceWatch.isWorking. A session that waits for its client, or sends the log, does not count.
-func askMySQL(template *driver.Config) func(context.Context, dialFunc, time.Duration) bool {
-	const query = `SELECT COUNT(*) > 0 FROM information_schema.processlist
-		WHERE user = SUBSTRING_INDEX(USER(), '@', 1) AND id <> CONNECTION_ID() AND command IN ('Query', 'Execute', 'Prepare')
-			AND COALESCE(state, '') NOT IN ('Writing to net', 'Sending to client') AND time >= %d`
-
-	return func(ctx context.Context, dial dialFunc, age time.Duration) (working bool) {
-		config := template.Clone()
-		config.DialFunc = dial
-
-		connector, err := driver.NewConnector(config)
-		if err == nil {
-			db := sql.OpenDB(connector)
-			defer db.Close()
-			err = db.QueryRowContext(ctx, fmt.Sprintf(query, age/time.Second)).Scan(&working)
-		}
-
-		// A server that has no room for the question is alive.
-		_, refused := errors.AsType[*driver.MySQLError](err)
-		return working || refused
-	}
 }
 
 // ExplainLoss adds the causes to the one error that MySQL's driver has for all lost connections.

@@ -20,6 +20,11 @@ const errUnknownZone = 1298
 // mysqlSetup returns the statements that apply the user's parameters, and then the settings that the connectors rely
 // on.
 func mysqlSetup(t target) (statements []string) {
+	// MySQL has no limit for idle transactions alone. The pool replaces a connection before this one ends it.
+	if t.options.Direction == Writing {
+		statements = append(statements, fmt.Sprintf("SET wait_timeout = %d", idleLimit(t.env.Config)/time.Second))
+	}
+
 	// In a sink, the collation's character set could lack characters that the columns have.
 	if name := t.parameters.get("connectionCollation"); name != "" && t.options.ReadOnly {
 		statements = append(statements, "SET collation_connection = '"+name+"'")

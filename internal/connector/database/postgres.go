@@ -2,7 +2,6 @@ package database
 
 import (
 	"cmp"
-	"context"
 	"database/sql"
 	"errors"
 	"net/url"
@@ -28,6 +27,7 @@ func postgres() *Dialect {
 		transactionLists: []TransactionList{postgresTransactions},
 		findBlindSpot:    postgresBlindSpot,
 		checkDeferred:    checkPostgresDeferred,
+		limitIdle:        "SET LOCAL idle_in_transaction_session_timeout = %d", // a pooler passes no local setting on
 
 		quote: `"`, checkName: namesUpTo(63),
 		hasSchemas: true, hasRights: true, numbered: true, bindsText: true, zonedType: "timestamptz",
@@ -137,32 +137,8 @@ func postgresConfig(t target) (*pgx.ConnConfig, error) {
 	// Without prepared statements, a changed table needs no new plan, and PgBouncer works in every mode.
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec
 
-	watch := silenceWatch{timeout: SilenceTimeout(t.env.Config), isWorking: askPostgres(config.Copy())}
-	config.DialFunc = watch.wrap(config.DialFunc)
+	watchPostgres(config, t.env)
 	return config, nil
-}
-
-// askPostgres returns a silenceWatch.isWorking. A session that waits for its client, or for more of the log to send, does not
-// count. One whose details are hidden does.
-func askPostgres(template *pgx.ConnConfig) func(context.Context, dialFunc, time.Duration) bool {
-	const query = `SELECT EXISTS (SELECT FROM pg_stat_activity WHERE usename = session_user AND pid <> pg_backend_pid()
-		AND coalesce(wait_event_type, '') NOT IN ('Client', 'Activity')
-		AND coalesce(query_start <= now() - $1::float8 * interval '1 second', true))`
-
-	return func(ctx context.Context, dial dialFunc, age time.Duration) (working bool) {
-		config := template.Copy()
-		config.DialFunc = dial
-
-		conn, err := pgx.ConnectConfig(ctx, config)
-		if err == nil {
-			defer conn.Close(ctx)
-			err = conn.QueryRow(ctx, query, age.Seconds()).Scan(&working)
-		}
-
-		// A server that has no room for the question is alive.
-		_, refused := errors.AsType[*pgconn.PgError](err)
-		return working || refused
-	}
 }
 
 func classifyPostgres(err error) errorClass {

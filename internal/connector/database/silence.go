@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"math"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -38,6 +40,13 @@ func SilenceTimeout(config connect.Config) time.Duration {
 	return cmp.Or(config.Millis(keySilence), defaultSilence)
 }
 
+// idleLimit returns how long a server should keep the transaction of a sink that says nothing. Nobody else can end it if the
+// session has no [mark], or if the worker has died.
+func idleLimit(config connect.Config) time.Duration {
+	const margin = 10 * time.Second
+	return min(SilenceTimeout(config)+margin, math.MaxInt32*time.Millisecond)
+}
+
 // dialFunc is like [net.Dialer.DialContext].
 type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
@@ -47,14 +56,25 @@ type dialFunc = func(ctx context.Context, network, address string) (net.Conn, er
 // would end a statement that sorts a large table or waits for a lock, and end it again at each retry. So after the timeout,
 // the watch asks the server on another connection whether it is still working.
 //
-// It asks about all of the user's sessions, because behind a pooler a client does not know which one is its own. Another
-// task's long statement therefore delays the verdict until it has ended.
+// It asks about the connection's own session, which has a [mark]. If a pooler prevents that, it asks about all of the user's
+// sessions, and another client's long statement delays the verdict. Either way, the task shows a stall meanwhile.
 type silenceWatch struct {
 	timeout time.Duration
-	// isWorking connects with dial, and reports whether the server may be running one of the user's statements that is at
-	// least so old. It is false if the server does not answer.
-	isWorking func(ctx context.Context, dial dialFunc, age time.Duration) bool
+	login   login
+	// stall is [connect.Env.Stall].
+	stall func(reason string) (end func())
+	// activity connects with dial, and says what the server does for the session with a mark, as in "runs the statement". Without
+	// a mark, it looks for any of the user's statements that is at least so old. It returns "" if the server does not work on
+	// one, or does not answer.
+	activity func(ctx context.Context, dial dialFunc, m mark, age time.Duration) string
 }
+
+// These are results of silenceWatch.activity.
+const (
+	runsStatement = "is still running the statement"
+	runsAny       = "is running a statement of this user, which may be the task's"
+	refusesToSay  = "refuses a second connection to ask why"
+)
 
 // wrap returns a function that dials sockets and watches them.
 func (w silenceWatch) wrap(dial dialFunc) dialFunc {
@@ -70,7 +90,7 @@ func (w silenceWatch) wrap(dial dialFunc) dialFunc {
 		}
 
 		watching, stop := context.WithCancel(context.Background())
-		s := &watchedSocket{Conn: conn, stop: stop}
+		s := &watchedSocket{Conn: conn, stop: stop, login: w.login}
 		s.watcher.Go(func() { w.watch(watching, s, dialSame) })
 		return s, nil
 	}
@@ -79,6 +99,9 @@ func (w silenceWatch) wrap(dial dialFunc) dialFunc {
 func (w silenceWatch) watch(ctx context.Context, s *watchedSocket, dial dialFunc) {
 	ticker := time.NewTicker(w.timeout / looksPerTimeout)
 	defer ticker.Stop()
+
+	stall := Stall{Show: w.stall}
+	defer stall.Set("")
 
 	// Only the time in which the client waits counts. It may be spread over many reads that have short deadlines.
 	var seen int64
@@ -92,6 +115,7 @@ func (w silenceWatch) watch(ctx context.Context, s *watchedSocket, dial dialFunc
 
 		if moved := s.moved.Load(); moved != seen {
 			seen, silentLooks = moved, 0
+			stall.Set("")
 		} else if s.waiting.Load() > 0 {
 			silentLooks++
 		}
@@ -100,7 +124,12 @@ func (w silenceWatch) watch(ctx context.Context, s *watchedSocket, dial dialFunc
 		}
 
 		silentLooks = 0
-		if !w.ask(ctx, dial) && s.moved.Load() == seen { // the answer may have come meanwhile
+		activity := w.ask(ctx, s, dial)
+		switch {
+		case s.moved.Load() != seen: // the answer has come meanwhile
+		case activity != "":
+			stall.Set(fmt.Sprintf("the database has not answered for over %v: it %s", w.timeout, activity))
+		default:
 			s.silent.Store(true)
 			_ = s.Conn.Close()
 			return
@@ -108,12 +137,17 @@ func (w silenceWatch) watch(ctx context.Context, s *watchedSocket, dial dialFunc
 	}
 }
 
-func (w silenceWatch) ask(ctx context.Context, dial dialFunc) bool {
+func (w silenceWatch) ask(ctx context.Context, s *watchedSocket, dial dialFunc) string {
+	m := s.mark.Load()
+	if m == nil {
+		return "" // a login runs no long statement
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, min(w.timeout, connectTimeout))
 	defer cancel()
 
 	// The statement may have begun a little after the wait, for example behind a pooler.
-	return w.isWorking(ctx, dial, w.timeout/2)
+	return w.activity(ctx, dial, *m, w.timeout/2)
 }
 
 // watchedSocket is a socket that a silenceWatch may close.
@@ -121,6 +155,8 @@ type watchedSocket struct {
 	net.Conn
 	stop    context.CancelFunc
 	watcher sync.WaitGroup
+	login   login
+	mark    atomic.Pointer[mark] // nil during the login, and after Close
 
 	waiting atomic.Int32 // the reads and writes under way
 	moved   atomic.Int64 // grows with each sign of life
@@ -155,6 +191,10 @@ func (s *watchedSocket) Close() error {
 	s.stop()
 	err := s.Conn.Close()
 	s.watcher.Wait()
+
+	if m := s.mark.Swap(nil); m != nil && *m != noMark {
+		closedSessions.add(s.login, *m)
+	}
 	return err
 }
 

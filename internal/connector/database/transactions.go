@@ -96,7 +96,7 @@ const postgresRelations = `WITH RECURSIVE tables AS (
 
 // postgresTransactions uses the locks, which every user may see. A transaction locks a table or a sequence before it
 // takes a number. But now() is the time at which it began, so by time, one that has only read so far counts too, unless
-// it belongs to a program that is known to stay a reader.
+// it belongs to a program that is known to stay a reader. An advisory lock says nothing, because an idle session may hold one.
 func postgresTransactions(ctx context.Context, db *DB, scope Scope) (open []Transaction, err error) {
 	const query = postgresRelations + `, holders AS (
 			SELECT virtualtransaction AS id, max(pid) AS pid, coalesce(bool_or(mode = 'RowExclusiveLock'
@@ -104,7 +104,8 @@ func postgresTransactions(ctx context.Context, db *DB, scope Scope) (open []Tran
 				AND (NOT EXISTS (SELECT FROM tables)
 					OR relation IN (SELECT oid FROM tables UNION ALL SELECT seqrelid FROM sequences)
 					OR NOT EXISTS (SELECT FROM sequences) AND relation IN (SELECT seqrelid FROM pg_sequence))), false) AS writes
-			FROM pg_locks WHERE pid IS DISTINCT FROM pg_backend_pid() AND mode <> 'SIReadLock' GROUP BY 1
+			FROM pg_locks WHERE pid IS DISTINCT FROM pg_backend_pid() AND mode <> 'SIReadLock' AND locktype <> 'advisory'
+			GROUP BY 1
 		)
 		SELECT id, coalesce('process ' || pid, 'a prepared transaction'), CASE WHEN NOT writes THEN xact_start END
 		FROM holders LEFT JOIN pg_stat_activity a USING (pid)

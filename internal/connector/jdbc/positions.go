@@ -68,7 +68,7 @@ func (g *positionGuard) isTaken(ctx context.Context, r row) (bool, error) {
 		return false, err
 	}
 
-	tx, err := g.db.BeginTx(ctx, nil)
+	tx, err := g.db.BeginWrite(ctx)
 	if err != nil {
 		return false, err
 	}

@@ -257,7 +257,7 @@ func (t *sourceTask) Poll(ctx context.Context) (records []connect.Record, err er
 		if err := sleep(ctx, time.Until(p.due)); err != nil {
 			return nil, err
 		}
-		if t.result, err = t.query(ctx, p); err != nil {
+		if t.result, err = p.query(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -278,23 +278,6 @@ func (t *sourceTask) Poll(ctx context.Context) (records []connect.Record, err er
 		t.reschedule(p)
 	}
 	return p.withMark(records), nil
-}
-
-// query shows it in the status if the database takes long, for example because it waits for a lock. The caller's next report
-// of progress replaces that.
-func (t *sourceTask) query(ctx context.Context, p *poller) (*result, error) {
-	shown := make(chan struct{})
-	timer := time.AfterFunc(database.SilenceTimeout(t.env.Config), func() {
-		t.env.Progress(connect.Progress{Step: "waiting for the database to answer the query of " + p.name})
-		close(shown)
-	})
-
-	defer func() {
-		if !timer.Stop() {
-			<-shown
-		}
-	}()
-	return p.query(ctx)
 }
 
 // reschedule ends the turn of the first poller.

@@ -80,7 +80,7 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 }
 
 func (w *writer) transact(ctx context.Context, rows []row, write func(context.Context, *sql.Tx, []row) error) error {
-	tx, err := w.db.BeginTx(ctx, nil)
+	tx, err := w.db.BeginWrite(ctx)
 	if err != nil {
 		return w.db.Wrap("begin a transaction", err)
 	}

@@ -93,7 +93,7 @@ func openPool(env connect.Env, mariaDB bool) (*sql.DB, error) {
 	if err := errors.Join(err, config.Apply(driver.TinyInt1IsBool(false))); err != nil {
 		return nil, err
 	}
-	connector, err := database.MySQLConnector(config, database.SilenceTimeout(env.Config))
+	connector, err := database.MySQLConnector(config, env)
 	if err != nil {
 		return nil, err
 	}

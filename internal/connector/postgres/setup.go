@@ -64,7 +64,8 @@ func (s *server) readSlot(ctx context.Context) (*slot, error) {
 	return &found[0], nil
 }
 
-const ownSlot = "if another connector uses the slot, set another " + keySlot
+const ownSlot = "the server ends a lost reader's session after wal_sender_timeout; " +
+	"if another connector uses the slot, set another " + keySlot
 
 const slotIsAhead = "is ahead of the connector's offset: it was recreated, or another client has used it"
 

@@ -171,7 +171,8 @@ func (s *stream) handle(ctx context.Context, message pgproto3.BackendMessage, b 
 		if m.Routine == "LoadPublications" && !s.events.ToleratesUnlogged() {
 			return false, s.errNoPublication()
 		}
-		if m.SeverityUnlocalized == "WARNING" {
+		// A warning would outlast a standby's absence, which the standbyWatch shows.
+		if m.SeverityUnlocalized == "WARNING" && m.Routine != "StandbySlotsHaveCaughtup" {
 			s.warnOnce("the server has sent a warning with the log", "event", "connect_server_warning", "warning", m.Message)
 		}
 	case *pgproto3.CopyDone, *pgproto3.CommandComplete:

@@ -23,6 +23,7 @@ type task struct {
 	stream      *stream   // nil while rows are copied
 	incremental *debezium.Incremental
 	watcher     *watcher
+	standbys    standbyWatch
 	batch       debezium.Batch
 	// stored is the field lsn of the last offset.
 	stored int64
@@ -37,6 +38,7 @@ type task struct {
 // open starts at an offset, which may be nil.
 func (t *task) open(ctx context.Context, offset map[string]any) error {
 	t.addressChecked = time.Now()
+	t.standbys.stall.Show = t.Stall
 	t.batch.Limit = int(t.Config.Int(debezium.KeyBatchSize))
 	if _, err := t.readSettings(ctx); err != nil {
 		return err
@@ -391,6 +393,9 @@ func (t *task) readLog(ctx context.Context) (err error) {
 	if err := t.checkAddress(ctx); err != nil {
 		return err
 	}
+	if err := t.standbys.look(ctx, t.server); err != nil {
+		return err
+	}
 	if time.Now().After(t.watcher.next) {
 		if err := t.watcher.look(ctx); err != nil {
 			return err
@@ -422,6 +427,7 @@ func (t *task) closeStream() {
 	if t.stream != nil {
 		hangUp(t.stream.replication)
 		t.stream = nil
+		t.standbys.stall.Set("")
 	}
 }
 

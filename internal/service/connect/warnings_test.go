@@ -52,3 +52,27 @@ func TestANullStaysUnlessAStepIsToldToReplaceItAndThenThatWarns(t *testing.T) {
 		t.Errorf("the log is %s", log)
 	}
 }
+
+func TestStatusOfATaskHasItsStallWithoutSecretsUntilItEnds(t *testing.T) {
+	release := make(chan struct{})
+	c := newCluster(t, sink{put: func(env sdk.SinkEnv, _ []sdk.Record) error {
+		end := env.Stall("waits for the lock of hunter22")
+		go func() {
+			<-release
+			end()
+			env.Warn("released", "event", "test")
+		}()
+		return nil
+	}})
+	c.produce("in", "=a")
+	w := c.start()
+	w.put("s", "Sink", "topics=in", "pin=hunter22")
+
+	during := w.await("GET /connectors/s/status", `"trace":"waits for the lock of`)
+	close(release)
+	after := w.await("GET /connectors/s/status", "released")
+
+	if strings.Count(during, "RUNNING") != 2 || strings.Contains(during, "hunter22") || strings.Contains(after, "trace") {
+		t.Errorf("the status was %s, and then %s", during, after)
+	}
+}

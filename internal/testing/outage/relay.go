@@ -88,6 +88,16 @@ func (r *Relay) Break() {
 	}
 }
 
+// Freeze makes the open connections carry nothing more in either direction. The server keeps its side until the test ends.
+func (r *Relay) Freeze() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for l := range r.links {
+		l.frozen.Store(true)
+		l.silent.Store(true)
+	}
+}
+
 // Throttle answers the next request of plain HTTP with a status and the header Retry-After, instead of forwarding it.
 func (r *Relay) Throttle(status, seconds int) {
 	r.mu.Lock()
@@ -120,7 +130,7 @@ func (r *Relay) Early() bool {
 // link is one client's connection.
 type link struct {
 	client, server net.Conn
-	silent         atomic.Bool
+	silent, frozen atomic.Bool
 }
 
 func (r *Relay) connect(ctx context.Context, client net.Conn) {
@@ -145,6 +155,9 @@ func (r *Relay) connect(ctx context.Context, client net.Conn) {
 	var answers sync.WaitGroup
 	answers.Go(func() { r.forwardAnswers(l) })
 	r.forwardRequests(l)
+	if l.frozen.Load() {
+		<-ctx.Done()
+	}
 
 	// The server learns even of a silent client's end, as it would from a timeout of its own, and releases its locks.
 	_ = server.Close()

@@ -59,6 +59,7 @@ type runner struct {
 
 	mu        sync.Mutex // guards what follows
 	status    store.Status
+	stalls    []string       // why the plugin makes no progress
 	started   time.Time      // of the current attempt, while it has had no error
 	worked    bool           // since the last pause
 	javaTasks []store.Status // of a connector that runs in Java
@@ -284,7 +285,13 @@ func (r *runner) currentStatus() store.Status {
 	if !r.started.IsZero() && time.Since(r.started) > recoveryTime {
 		r.status.State, r.status.Trace, r.worked = store.StateRunning, "", true
 	}
-	return r.status
+
+	status := r.status
+	if len(r.stalls) > 0 && (status.State == "" || status.State == store.StateRunning) {
+		status.State = store.StateRunning
+		status.Trace = r.stalls[len(r.stalls)-1]
+	}
+	return status
 }
 
 func (r *runner) takeWorked() (worked bool) {
@@ -345,6 +352,26 @@ func (r *runner) Waiting(err error) {
 // Resumed implements task.Observer.
 func (r *runner) Resumed() { r.recovered() }
 
+// Stalled implements task.Observer. The status shows the latest stall that has not ended.
+func (r *runner) Stalled(reason string) (end func()) {
+	reason = statusLine(reason)
+	r.log.Warn("waits for an outage to end", "event", "connect_retrying", "error", reason)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stalls = append(r.stalls, reason)
+	r.h.notify()
+
+	return sync.OnceFunc(func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+
+		i := slices.Index(r.stalls, reason)
+		r.stalls = slices.Delete(r.stalls, i, i+1)
+		r.h.notify()
+	})
+}
+
 // Progress implements task.Observer.
 func (r *runner) Progress(p connect.Progress) {
 	r.mu.Lock()
@@ -355,10 +382,7 @@ func (r *runner) Progress(p connect.Progress) {
 // Warning implements task.Observer. A warning outlasts the attempts, because what it reports does too.
 func (r *runner) Warning(text string) {
 	r.h.metrics.warnings.WithLabelValues(labels(r.job)...).Inc()
-
-	// JSON would change invalid UTF-8, and the stored status would then never equal this one.
-	text = strings.ToValidUTF8(text[:min(len(text), maxWarningBytes)], "\uFFFD")
-	text = strings.ReplaceAll(text, "\n", " ")
+	text = statusLine(text)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -378,4 +402,11 @@ func (r *runner) UsedTopic(topic string) {
 	if r.h.o.Worker.Config.Bool("topic.tracking.enable") {
 		r.h.statuses.UseTopic(r.job, topic)
 	}
+}
+
+// statusLine fits a plugin's text into a status.
+func statusLine(text string) string {
+	// JSON would change invalid UTF-8, and the stored status would then never equal this one.
+	text = strings.ToValidUTF8(text[:min(len(text), maxWarningBytes)], "\uFFFD")
+	return strings.ReplaceAll(text, "\n", " ")
 }

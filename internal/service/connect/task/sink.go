@@ -75,7 +75,11 @@ func (t *Task) runSink(stop, work context.Context, plugin connect.Sink) (err err
 	}
 	defer s.deadLetters.close()
 	env := connect.SinkEnv{Env: t.env(), Reject: s.reject, FindRestore: s.findRestore, FindTopic: s.findTopic}
-	if s.task, err = plugin.OpenSink(work, env); err != nil {
+	err = t.reportIfSlow(errSlowStart, func() (err error) {
+		s.task, err = plugin.OpenSink(work, env)
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.task.Close()) }()

@@ -78,7 +78,7 @@ func (t *Task) runSource(stop, work context.Context, plugin connect.Source) (err
 		Signals:  s.signals.take,
 		Restored: restoreID != "",
 	}
-	if err := t.Session.open(stop, plugin, env); err != nil {
+	if err := t.reportIfSlow(errSlowStart, func() error { return t.Session.open(stop, plugin, env) }); err != nil {
 		return err
 	}
 

@@ -37,6 +37,9 @@ type Observer interface {
 	Waiting(err error)
 	// Resumed says that the outage has ended.
 	Resumed()
+	// Stalled passes on why the plugin makes no progress, until end is called. Any goroutine may call it, and the reason has no
+	// secrets.
+	Stalled(reason string) (end func())
 	// Progress passes a source's report on.
 	Progress(connect.Progress)
 	// Warning says that the target may differ from the source. Any goroutine may call it, and the text has no secrets.
@@ -88,6 +91,7 @@ func (t *Task) Run(stop context.Context) error {
 func (t *Task) env() connect.Env {
 	env := t.Spec.Env(t.ID, t.Logger)
 	env.ShowWarning = func(text string) { t.Observer.Warning(t.Spec.Scrub(text)) }
+	env.ShowStall = func(reason string) func() { return t.Observer.Stalled(t.Spec.Scrub(reason)) }
 
 	// A plugin may outlast the attempt that has opened it, and a check ends by itself.
 	env.CheckLoss = func(l connect.Loss) error {
