@@ -175,8 +175,8 @@ func classifyMySQL(err error) errorClass {
 	// A column twice, too many parts in a key, a key too long, too many columns.
 	case is(1060, 1070, 1071, 1117), is(1005) && strings.Contains(refusal.Message, "Too many columns"):
 		return badDefinition
-	// A full disk, a full table, a lock, an interruption, a killed connection, too many connections in all or of the user.
-	case class == "08", class == "40", is(1021, 1114, 1205, 1317, 1927, 1040, 1203, 1226):
+	// A full disk, a full table, a lock, an interruption, a killed or idle connection, too many connections in all or of the user.
+	case class == "08", class == "40", is(1021, 1114, 1205, 1317, 1927, 4031, 1040, 1203, 1226):
 		return outage
 	case is(1290, 1792, 1836, 1874): // the ways in which a demoted primary is read-only
 		return outage

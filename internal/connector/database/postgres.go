@@ -161,7 +161,8 @@ func classifyPostgres(err error) errorClass {
 		return badRow
 	case is("42701", "54011"): // a column twice or with a system column's name, too many columns
 		return badDefinition
-	case is("08", "25006", "40", "53", "55P03", "57", "58"): // the connection, a standby, a deadlock, resources, a lock, a shutdown, I/O
+	// The connection, a standby, a pause in a transaction, a deadlock, resources, a lock, a shutdown, I/O.
+	case is("08", "25006", "25P03", "40", "53", "55P03", "57", "58"):
 		return outage
 	case refusal.Routine == "exec_stmt_raise" && !is("28", "42"): // a trigger may choose any code; these two are about rights
 		return badRow
