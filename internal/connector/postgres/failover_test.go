@@ -3,110 +3,35 @@
 package postgres_test
 
 import (
-	"errors"
 	"fmt"
-	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/klamm/klamm/internal/testing/outage"
+	"github.com/klamm/klamm/internal/testing/pgserver"
 )
 
-// node is a server of the test's own.
-type node struct {
-	*testing.T
-	dir  string
-	port int
-}
+func startPrimary(t *testing.T, pairs ...string) (*pgserver.Server, *fixture) {
+	primary := pgserver.New(t)
+	primary.Init()
+	primary.Start()
 
-// newNode needs the directory with PostgreSQL's programs in KLAMM_TEST_POSTGRES_BIN.
-func newNode(t *testing.T) *node {
-	if os.Getenv("KLAMM_TEST_POSTGRES_BIN") == "" {
-		t.Skip("it needs PostgreSQL's programs in KLAMM_TEST_POSTGRES_BIN")
-	}
-
-	// The server may run as another user, who cannot enter the test's own directory.
-	dir, err := os.MkdirTemp("", "klamm-postgres-")
-	listener, listenErr := net.Listen("tcp", "127.0.0.1:0")
-	if err := errors.Join(err, listenErr); err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(os.Chmod(dir, 0o777), listener.Close()); err != nil {
-		t.Fatal(err)
-	}
-
-	n := &node{T: t, dir: dir, port: listener.Addr().(*net.TCPAddr).Port}
-	t.Cleanup(func() {
-		_ = n.command("pg_ctl", "stop", "-D", "data", "-m", "immediate").Run()
-		_ = os.RemoveAll(dir)
-	})
-	return n
-}
-
-func (n *node) command(name string, args ...string) *exec.Cmd {
-	cmd := exec.Command(filepath.Join(os.Getenv("KLAMM_TEST_POSTGRES_BIN"), name), args...)
-	cmd.Dir = n.dir
-	if os.Geteuid() == 0 { // PostgreSQL refuses root
-		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
-	}
-	return cmd
-}
-
-func (n *node) run(name string, args ...string) string {
-	n.Helper()
-	out, err := n.command(name, args...).CombinedOutput()
-	if err != nil {
-		n.Fatalf("%s: %v: %s", name, err, out)
-	}
-	return strings.TrimSpace(string(out))
-}
-
-func (n *node) start() {
-	n.run("pg_ctl", "start", "-D", "data", "-l", "log", "-o",
-		fmt.Sprint("-h 127.0.0.1 -k '' -c wal_level=logical -c fsync=off -c hot_standby_feedback=on -c autovacuum=off -p ", n.port))
-}
-
-func (n *node) stop() { n.run("pg_ctl", "stop", "-D", "data", "-m", "fast") }
-
-func (n *node) url(database string) string {
-	return fmt.Sprintf("postgres://klamm@127.0.0.1:%d/%s", n.port, database)
-}
-
-func (n *node) sql(statement string) string {
-	return n.run("psql", "-XAt", "-c", statement, n.url("postgres"))
-}
-
-func (n *node) address() string { return fmt.Sprint("127.0.0.1:", n.port) }
-
-func (n *node) set(assignment string) {
-	n.sql("ALTER SYSTEM SET " + assignment)
-	n.sql("SELECT pg_reload_conf()")
-}
-
-func startPrimary(t *testing.T, pairs ...string) (*node, *fixture) {
-	primary := newNode(t)
-	primary.run("initdb", "-D", "data", "-U", "klamm", "-A", "trust", "--no-locale", "--no-sync")
-	primary.start()
-
-	f := newFixtureOn(t, primary.url("postgres"), append(pairs, "table.include.list=public.items")...)
+	f := newFixtureOn(t, primary.URL("postgres"), append(pairs, "table.include.list=public.items")...)
 	f.exec(items, "CREATE TABLE other (id int PRIMARY KEY)", "INSERT INTO items VALUES (1, 'a')")
 	return primary, f
 }
 
 // moveTo points the connector and the test at another server.
-func (f *fixture) moveTo(n *node) {
-	conn, err := pgx.Connect(f.Ctx, n.url(f.name))
+func (f *fixture) moveTo(n *pgserver.Server) {
+	conn, err := pgx.Connect(f.Ctx, n.URL(f.name))
 	f.OK(err)
 	_ = f.conn.Close(f.Ctx)
 	f.conn = conn
-	f.Set(fmt.Sprint("database.port=", n.port))
+	f.Set(fmt.Sprint("database.port=", n.Port))
 }
 
 func TestAFailoverSlotContinuesOnThePromotedStandby(t *testing.T) {
@@ -116,25 +41,27 @@ func TestAFailoverSlotContinuesOnThePromotedStandby(t *testing.T) {
 		"lagging":                 "INSERT INTO items VALUES (9, 'z')",
 	} {
 		t.Run(name, func(t *testing.T) {
-			standby := newNode(t)
+			standby := pgserver.New(t)
 			primary, f := startPrimary(t, "slot.failover=true")
 			f.needVersion(17)
-			standby.run("pg_basebackup", "-D", "data", "-R", "-c", "fast", "-N", "-C", "-S", "standby", "-d", primary.url("postgres"))
-			standby.start()
+			standby.Run("pg_basebackup", "-D", "data", "-R", "-c", "fast", "-N", "-C", "-S", "standby", "-d", primary.URL("postgres"))
+			standby.Start()
 			f.Expect(f.Drain(), "r[1 a]")
 
-			for standby.sql("SELECT count(*) FROM pg_replication_slots WHERE synced AND NOT temporary") != "1" {
+			for standby.SQL("SELECT count(*) FROM pg_replication_slots WHERE synced AND NOT temporary") != "1" {
 				f.exec("SELECT pg_log_standby_snapshot()")
-				f.Poll()                                                                                                // Drain would begin a transaction, which the slot would then have to catch up with
-				_ = standby.command("psql", "-Xc", "SELECT pg_sync_replication_slots()", standby.url("postgres")).Run() // it may be too early
+				f.Poll() // Drain would begin a transaction, which the slot would then have to catch up with
+
+				// It may be too early.
+				_ = standby.Command("psql", "-Xc", "SELECT pg_sync_replication_slots()", standby.URL("postgres")).Run()
 			}
 
 			// The standby's copy of the slot does not have this change yet.
 			f.exec("INSERT INTO items VALUES (2, 'b')")
 			f.Expect(f.Drain(), "c[2 b]")
-			for end := f.value("pg_current_wal_flush_lsn()"); standby.sql("SELECT pg_last_wal_replay_lsn() >= '"+end+"'") != "t"; {
+			for end := f.value("pg_current_wal_flush_lsn()"); standby.SQL("SELECT pg_last_wal_replay_lsn() >= '"+end+"'") != "t"; {
 			}
-			standby.run("pg_ctl", "promote", "-D", "data")
+			standby.Run("pg_ctl", "promote", "-D", "data")
 
 			if lost != "" {
 				f.exec(lost)
@@ -160,32 +87,32 @@ func TestAFailoverSlotContinuesOnThePromotedStandby(t *testing.T) {
 func TestATaskFollowsItsAddressThroughAFailover(t *testing.T) {
 	for _, fate := range []string{"crashes", "falls silent", "answers"} {
 		t.Run(fate, func(t *testing.T) {
-			standby := newNode(t)
+			standby := pgserver.New(t)
 			primary, f := startPrimary(t, "slot.failover=true")
 			f.needVersion(17)
 
-			standby.run("pg_basebackup", "-D", "data", "-R", "-c", "fast", "-N", "-C", "-S", "standby", "-d", primary.url("postgres"))
-			standby.start()
-			standby.set("sync_replication_slots = on")
-			primary.set("synchronized_standby_slots = 'standby'")
+			standby.Run("pg_basebackup", "-D", "data", "-R", "-c", "fast", "-N", "-C", "-S", "standby", "-d", primary.URL("postgres"))
+			standby.Start()
+			standby.Set("sync_replication_slots = on")
+			primary.Set("synchronized_standby_slots = 'standby'")
 
-			relay := outage.NewRelay(t, new(outage.Network), primary.address())
+			relay := outage.NewRelay(t, new(outage.Network), primary.Address())
 			f.Through(outage.Login{Address: relay.Addr(), Timeout: 4 * outage.ShortTimeout})
 			f.Expect(f.Drain(), "r[1 a]")
 
-			for standby.sql("SELECT count(*) FROM pg_replication_slots WHERE synced AND NOT temporary") != "1" {
+			for standby.SQL("SELECT count(*) FROM pg_replication_slots WHERE synced AND NOT temporary") != "1" {
 				f.exec("SELECT pg_log_standby_snapshot()")
 				f.Poll()
-				standby.sql("SELECT pg_reload_conf()") // wakes the worker that copies slots
+				standby.SQL("SELECT pg_reload_conf()") // wakes the worker that copies slots
 			}
 			f.exec("INSERT INTO items VALUES (2, 'b')")
 			f.Expect(f.Drain(), "c[2 b]")
 
-			standby.run("pg_ctl", "promote", "-D", "data")
-			relay.Switch(standby.address())
+			standby.Run("pg_ctl", "promote", "-D", "data")
+			relay.Switch(standby.Address())
 			switch fate {
 			case "crashes":
-				primary.run("pg_ctl", "stop", "-D", "data", "-m", "immediate")
+				primary.Crash()
 			case "falls silent":
 				relay.Inject(outage.Fault{Lasting: true})
 			}
@@ -203,22 +130,22 @@ func TestATaskFollowsItsAddressThroughAFailover(t *testing.T) {
 
 // Without a promotion, the timeline stays the same.
 func TestAServerThatIsRestoredFromACopyFailsTheTask(t *testing.T) {
-	restored := newNode(t)
+	restored := pgserver.New(t)
 	primary, f := startPrimary(t)
 	f.Drain()
 	f.Crash()
 
-	primary.stop()
-	if out, err := exec.Command("cp", "-pR", filepath.Join(primary.dir, "data"), restored.dir).CombinedOutput(); err != nil {
+	primary.Stop()
+	if out, err := exec.Command("cp", "-pR", filepath.Join(primary.Dir, "data"), restored.Dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	primary.start()
+	primary.Start()
 	f.moveTo(primary)
 	f.exec("INSERT INTO other SELECT generate_series(1, 5000)", "INSERT INTO items VALUES (2, 'b')")
 	f.Expect(f.Drain(), "c[2 b]")
 	f.Crash()
 
-	restored.start()
+	restored.Start()
 	f.moveTo(restored)
 	f.exec("INSERT INTO items VALUES (3, 'c')")
 	f.Stops("history")

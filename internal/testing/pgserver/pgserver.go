@@ -15,13 +15,14 @@ import (
 	"testing"
 )
 
-// Server is a server of a test's own. Its files are in "data", relative to the directory in which its commands run.
+// Server is a server of a test's own. Its files are in "data", below Dir.
 type Server struct {
 	// Port is where it listens on 127.0.0.1.
 	Port int
+	// Dir is where its commands run.
+	Dir string
 
-	t   *testing.T
-	dir string
+	t *testing.T
 }
 
 // New returns a server without files. It skips the test unless KLAMM_TEST_POSTGRES_BIN names PostgreSQL's programs.
@@ -40,7 +41,7 @@ func New(t *testing.T) *Server {
 		t.Fatal(err)
 	}
 
-	s := &Server{t: t, dir: dir, Port: listener.Addr().(*net.TCPAddr).Port}
+	s := &Server{t: t, Dir: dir, Port: listener.Addr().(*net.TCPAddr).Port}
 	t.Cleanup(func() {
 		_ = s.Command("pg_ctl", "stop", "-D", "data", "-m", "immediate").Run()
 		_ = os.RemoveAll(dir)
@@ -51,7 +52,7 @@ func New(t *testing.T) *Server {
 // Command returns one of PostgreSQL's programs.
 func (s *Server) Command(name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(filepath.Join(os.Getenv("KLAMM_TEST_POSTGRES_BIN"), name), args...)
-	cmd.Dir = s.dir
+	cmd.Dir = s.Dir
 	if os.Geteuid() == 0 { // PostgreSQL refuses root
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
 	}
