@@ -31,6 +31,16 @@ func (b S3) List(ctx context.Context, prefix string, visit func(Object) bool) er
 	return b.Client.List(ctx, prefix, func(o s3.Listed) bool { return visit(Object(o)) })
 }
 
+// Replace implements Requests.
+func (b S3) Replace(ctx context.Context, key, version string, data []byte) error {
+	_, err := b.Client.Replace(ctx, key, version, data)
+	if aws.HasCode(err, "PreconditionFailed", "NoSuchKey") {
+		return ErrConflict
+	}
+
+	return err
+}
+
 func openBucket(o Options) (*Remote, error) {
 	settings, err := aws.LoadSettings("")
 	if err != nil {
@@ -49,6 +59,7 @@ func openBucket(o Options) (*Remote, error) {
 		VirtualHost:  o.HostStyle || !o.PathStyle && !custom,
 		HTTP:         NewHTTPClient(o, roots),
 		Credentials:  credentials(o, aws.NewChain(o.Region, roots)),
+		ACL:          o.ACL,
 		Encryption:   o.Encryption,
 		KMSKeyID:     o.KMSKeyID,
 		StorageClass: o.StorageClass,
@@ -62,6 +73,10 @@ func openBucket(o Options) (*Remote, error) {
 }
 
 func credentials(o Options, chain *aws.Chain) aws.Provider {
+	if o.Provider != nil {
+		return o.Provider
+	}
+
 	chain.Only = o.CredentialSource
 	chain.TokenService = o.TokenService
 

@@ -41,6 +41,8 @@ type AzureLogin struct {
 type GoogleLogin struct {
 	// JSON is a file of credentials, and Path the name of one.
 	JSON, Path string
+	// Token is an access token, which is used as it is.
+	Token string
 }
 
 var drivers = map[Cloud]func(Options) (*Remote, error){}

@@ -49,6 +49,27 @@ func (t Timely) Delete(ctx context.Context, key string) error {
 	return t.Store.Delete(ctx, key)
 }
 
+// GetVersion implements Store.
+func (t Timely) GetVersion(ctx context.Context, key string, limit int64) ([]byte, string, error) {
+	ctx, cancel := deadlineFor(ctx, 0)
+	defer cancel()
+	return t.Store.GetVersion(ctx, key, limit)
+}
+
+// Replace implements Store.
+func (t Timely) Replace(ctx context.Context, key, version string, data []byte) error {
+	ctx, cancel := deadlineFor(ctx, int64(len(data)))
+	defer cancel()
+	return t.Store.Replace(ctx, key, version, data)
+}
+
+// GetLarge is like Get, but allows as much time as limit bytes need.
+func (t Timely) GetLarge(ctx context.Context, key string, limit int64) ([]byte, error) {
+	ctx, cancel := deadlineFor(ctx, limit)
+	defer cancel()
+	return t.Store.Get(ctx, key, limit)
+}
+
 // List implements Store. A long list is slow without hanging, so the deadline is for each object.
 func (t Timely) List(ctx context.Context, prefix string, visit func(Object) error) error {
 	limited, cancel := context.WithCancel(ctx)

@@ -3,6 +3,7 @@ package objectstore
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -34,13 +35,20 @@ const (
 type Directory struct {
 	root, prefix string
 	fs           disk.FS
+	mode         fs.FileMode // of new directories, before the umask; files lack the right to execute
 	tidy         sync.Once
 }
 
 // NewDirectory returns the store in root, whose keys all get a prefix. Like a bucket, root must exist when it is used:
 // if the store created it, a missing mount would look like an empty store.
 func NewDirectory(root, prefix string) *Directory {
-	return &Directory{root: filepath.Clean(root), prefix: prefix, fs: disk.OS()}
+	return &Directory{root: filepath.Clean(root), prefix: prefix, fs: disk.OS(), mode: 0o700}
+}
+
+// NewSharedDirectory is like [NewDirectory] for files that other programs read. Only the umask and the permissions of root keep
+// other users out.
+func NewSharedDirectory(root string) *Directory {
+	return &Directory{root: filepath.Clean(root), fs: disk.OS(), mode: 0o777}
 }
 
 // String names the store.
@@ -52,19 +60,7 @@ func (d *Directory) Put(ctx context.Context, key string, body io.ReaderAt, size 
 		return d.fail(Write, key, err)
 	}
 
-	file, err := d.createUnfinished()
-	if err != nil {
-		return d.fail(Write, key, err)
-	}
-	err = cmp.Or(fill(ctx, file, body, size), file.Close())
-	if err == nil {
-		err = d.publish(file.Name(), d.path(key))
-	}
-	if err != nil {
-		_ = os.Remove(file.Name()) // or a later process does
-		return d.fail(Write, key, err)
-	}
-	return nil
+	return d.write(ctx, key, body, size, os.Rename)
 }
 
 // GetRange implements [Store].
@@ -167,17 +163,34 @@ func (d *Directory) open(key string) (*os.File, int64, error) {
 	return file, info.Size(), nil
 }
 
+// write prepares a file, and has rename give it the name of the key.
+func (d *Directory) write(ctx context.Context, key string, body io.ReaderAt, size int64, rename func(from, to string) error) error {
+	file, err := d.createUnfinished()
+	if err != nil {
+		return d.fail(Write, key, err)
+	}
+	err = cmp.Or(fill(ctx, file, body, size), file.Close())
+	if err == nil {
+		err = d.publish(file.Name(), d.path(key), rename)
+	}
+	if err != nil {
+		_ = os.Remove(file.Name()) // or a later process does
+		return d.fail(Write, key, err)
+	}
+	return nil
+}
+
 func (d *Directory) createUnfinished() (*os.File, error) {
 	if err := d.checkRoot(); err != nil {
 		return nil, err
 	}
 	dir := filepath.Join(d.root, unfinishedDir)
-	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := os.Mkdir(dir, d.mode); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}
 
 	d.tidy.Do(func() { removeAbandoned(dir) })
-	return os.CreateTemp(dir, "")
+	return os.OpenFile(filepath.Join(dir, rand.Text()), os.O_WRONLY|os.O_CREATE|os.O_EXCL, d.mode&0o666)
 }
 
 // removeAbandoned removes what crashed processes left in dir. What it cannot remove only takes up space.
@@ -210,12 +223,12 @@ func fill(ctx context.Context, file *os.File, body io.ReaderAt, size int64) erro
 }
 
 // publish gives a finished file its name, and makes the name durable.
-func (d *Directory) publish(unfinished, name string) error {
+func (d *Directory) publish(unfinished, name string, rename func(from, to string) error) error {
 	var err error
 	for range maxRenames { // a deletion removes the directory if it finds it empty
-		err = os.MkdirAll(filepath.Dir(name), 0o700)
+		err = os.MkdirAll(filepath.Dir(name), d.mode)
 		if err == nil {
-			err = os.Rename(unfinished, name)
+			err = rename(unfinished, name)
 		}
 		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrExist) {
 			break

@@ -16,6 +16,8 @@ var (
 	ErrTooShort = errors.New("the object is too short")
 	// ErrTooLarge means that an object has more bytes than the caller allows.
 	ErrTooLarge = errors.New("the object is too large")
+	// ErrConflict means that an object does not have the version that a replacement requires.
+	ErrConflict = errors.New("the object has changed")
 	// ErrArchived means that an object has to be restored from an archive before it can be read.
 	ErrArchived = errors.New("the object is archived")
 	// ErrNoBucket means that the bucket, or the store's directory, does not exist.

@@ -112,6 +112,36 @@ func (m *Memory) Delete(ctx context.Context, key string) error {
 	return nil
 }
 
+// GetVersion implements [Store].
+func (m *Memory) GetVersion(ctx context.Context, key string, limit int64) ([]byte, string, error) {
+	data, err := m.Get(ctx, key, limit)
+	if err != nil {
+		return nil, "", err
+	}
+	return data, versionOf(data), nil
+}
+
+// Replace implements [Store].
+func (m *Memory) Replace(ctx context.Context, key, version string, data []byte) error {
+	if err := cmp.Or(ctx.Err(), checkKey(key)); err != nil {
+		return m.fail(Write, key, err)
+	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	current := ""
+	if o, ok := m.objects[key]; ok {
+		current = versionOf(o.data)
+	}
+	if current != version {
+		return m.fail(Write, key, ErrConflict)
+	}
+
+	m.objects[key] = memoryObject{data: bytes.Clone(data), modified: time.Now()}
+	return nil
+}
+
 func (m *Memory) find(ctx context.Context, key string) ([]byte, error) {
 	if err := cmp.Or(ctx.Err(), checkKey(key)); err != nil {
 		return nil, m.fail(Read, key, err)

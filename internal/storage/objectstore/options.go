@@ -2,6 +2,7 @@ package objectstore
 
 import (
 	"errors"
+	"net/http"
 	"strconv"
 	"strings"
 
@@ -25,6 +26,11 @@ type Options struct {
 	// Root is the directory.
 	Root string
 
+	// HTTP sends a bucket's requests, unless it is nil. It must follow no redirect.
+	HTTP *http.Client
+	// AnyOrder says that the caller needs no sorted lists, which an account of Azure with a hierarchical namespace lacks.
+	AnyOrder bool
+
 	// Cloud is empty for S3. Of the fields below its logins, a cloud has only Bucket and Endpoint.
 	Cloud  Cloud
 	Azure  AzureLogin
@@ -40,6 +46,8 @@ type Options struct {
 	Encryption, KMSKeyID string
 	// StorageClass is the class of new objects; empty means the bucket's.
 	StorageClass string
+	// ACL is the canned ACL of new objects. It may be empty.
+	ACL string
 	// OnlyMD5 keeps uploads from trying CRC32C.
 	OnlyMD5 bool
 	// SkipCertificateCheck accepts any certificate.
@@ -52,6 +60,8 @@ type Options struct {
 	Role aws.Role
 	// TokenService is the URL of a token service other than AWS's or the environment's.
 	TokenService string
+	// Provider replaces the four fields above, unless it is nil.
+	Provider aws.Provider
 }
 
 // Open returns the store that o describes. It reads AWS's settings, and does not contact the store.

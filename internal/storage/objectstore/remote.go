@@ -37,6 +37,10 @@ type Requests interface {
 	// List stops when visit returns false.
 	List(ctx context.Context, prefix string, visit func(Object) bool) error
 	Delete(ctx context.Context, key string) error
+	// GetVersion is like GetStart, and also returns the object's version.
+	GetVersion(ctx context.Context, key string, limit int64) ([]byte, string, error)
+	// Replace fails with [ErrConflict] if the condition does not hold.
+	Replace(ctx context.Context, key, version string, data []byte) error
 }
 
 // Remote is a [Store] in a cloud. It has what all clouds share: the rules for keys, the prefix and the form of errors.
@@ -52,10 +56,19 @@ type Remote struct {
 
 // NewHTTPClient returns a client for a store's requests, which follows no redirect. nil stands for the system's roots.
 func NewHTTPClient(o Options, roots *x509.CertPool) *http.Client {
+	if o.HTTP != nil {
+		return o.HTTP
+	}
+
+	return NewHTTPClientWith(&tls.Config{RootCAs: roots, InsecureSkipVerify: o.SkipCertificateCheck})
+}
+
+// NewHTTPClientWith returns a client for [Options.HTTP].
+func NewHTTPClientWith(config *tls.Config) *http.Client {
 	return aws.NewHTTPClient(&http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
 		DialContext:         (&net.Dialer{Timeout: connectTimeout}).DialContext,
-		TLSClientConfig:     &tls.Config{RootCAs: roots, InsecureSkipVerify: o.SkipCertificateCheck},
+		TLSClientConfig:     config,
 		TLSHandshakeTimeout: connectTimeout,
 		IdleConnTimeout:     idleTimeout,
 		MaxIdleConnsPerHost: maxIdleConnections,
@@ -125,6 +138,32 @@ func (r *Remote) Delete(ctx context.Context, key string) error {
 	}
 
 	return r.fail(ctx, Delete, key, r.Requests.Delete(ctx, r.Prefix+key))
+}
+
+// GetVersion implements Store.
+func (r *Remote) GetVersion(ctx context.Context, key string, limit int64) ([]byte, string, error) {
+	if err := checkKey(key); err != nil {
+		return nil, "", r.fail(ctx, Read, key, err)
+	}
+
+	data, version, err := r.Requests.GetVersion(ctx, r.Prefix+key, min(limit, math.MaxInt64-1)+1)
+	if int64(len(data)) > limit {
+		return nil, "", r.fail(ctx, Read, key, tooLarge(limit))
+	}
+	return data, version, r.fail(ctx, Read, key, err)
+}
+
+// Replace implements Store.
+func (r *Remote) Replace(ctx context.Context, key, version string, data []byte) error {
+	if err := checkKey(key); err != nil {
+		return r.fail(ctx, Write, key, err)
+	}
+
+	err := r.Requests.Replace(ctx, r.Prefix+key, version, data)
+	if errors.Is(err, ErrConflict) {
+		return &Error{Store: r.Name, Operation: Write, Key: key, Reason: err}
+	}
+	return r.fail(ctx, Write, key, err)
 }
 
 // fail explains an error, and returns nil for none.

@@ -1,4 +1,4 @@
-// Package objectstore keeps the immutable objects of tiered storage: in a bucket of S3, in a directory, or in memory.
+// Package objectstore keeps the objects of tiered storage and of tables: in a bucket of S3, in a directory, or in memory.
 // The packages below it add Azure's and Google's stores to the programs that import them.
 //
 // A bucket retries each request for a few seconds. Callers give each call a deadline, and decide whether to try again
@@ -30,6 +30,15 @@ type Store interface {
 	List(ctx context.Context, prefix string, visit func(Object) error) error
 	// Delete removes an object. A missing object is no error.
 	Delete(ctx context.Context, key string) error
+
+	// GetVersion is like Get, and also returns the object's version, which is never empty. Objects with different content have
+	// different versions.
+	GetVersion(ctx context.Context, key string, limit int64) (data []byte, version string, err error)
+	// Replace is like Put, but writes only if the object has the version, or does not exist and the version is empty. Otherwise
+	// it fails with [ErrConflict]. So it does if it has repeated a request that had succeeded unnoticed.
+	//
+	// Some stores that speak S3 ignore the condition; see [CheckConditions].
+	Replace(ctx context.Context, key, version string, data []byte) error
 }
 
 // Object describes an object in a list.

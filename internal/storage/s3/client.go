@@ -50,6 +50,9 @@ type Options struct {
 	StorageClass string
 	// OnlyMD5 keeps [Client.Put] from trying a cheaper checksum.
 	OnlyMD5 bool
+	// Generations makes [Client.GetVersion] and [Client.Replace] use Google's generations, because its store ignores ETags in
+	// the conditions of a write.
+	Generations bool
 }
 
 // CheckHostPart checks a name that may become part of a host name.
@@ -66,6 +69,7 @@ type Client struct {
 	core          *minio.Core
 	bucket        string
 	objectHeaders map[string]string
+	generations   bool
 	onlyMD5       atomic.Bool // the store refuses or ignores CRC32C
 }
 
@@ -101,7 +105,7 @@ func New(o Options) (*Client, error) {
 		"X-Amz-Storage-Class":                         o.StorageClass,
 	}
 	maps.DeleteFunc(headers, func(_, value string) bool { return value == "" })
-	c := &Client{core: core, bucket: o.Bucket, objectHeaders: headers}
+	c := &Client{core: core, bucket: o.Bucket, objectHeaders: headers, generations: o.Generations}
 	c.onlyMD5.Store(o.OnlyMD5)
 	return c, nil
 }

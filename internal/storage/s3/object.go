@@ -94,27 +94,54 @@ func (c *Client) getRange(ctx context.Context, key string, offset int64, into []
 
 // GetStart returns an object, or its first limit bytes if it is longer.
 func (c *Client) GetStart(ctx context.Context, key string, limit int64) ([]byte, error) {
-	if err := checkKey(key); err != nil {
-		return nil, err
-	}
-	return aws.Retry(ctx, func(ctx context.Context) ([]byte, error) { return c.getStart(ctx, key, limit) })
+	data, _, err := c.getStart(ctx, key, limit)
+	return data, err
 }
 
-func (c *Client) getStart(ctx context.Context, key string, limit int64) ([]byte, error) {
-	body, info, _, err := c.core.GetObject(ctx, c.bucket, key, minio.GetObjectOptions{})
+// GetVersion is like GetStart, and also returns the condition for [Client.Replace].
+func (c *Client) GetVersion(ctx context.Context, key string, limit int64) (data []byte, version string, err error) {
+	data, header, err := c.getStart(ctx, key, limit)
 	if err != nil {
-		return nil, translate(err)
+		return nil, "", err
+	}
+
+	version = header.Get("ETag")
+	if c.generations {
+		version = header.Get("X-Goog-Generation")
+	}
+	if version == "" {
+		return nil, "", fmt.Errorf("%w: it lacks the object's version", ErrNotS3)
+	}
+	return data, version, nil
+}
+
+func (c *Client) getStart(ctx context.Context, key string, limit int64) (data []byte, header http.Header, err error) {
+	if err := checkKey(key); err != nil {
+		return nil, nil, err
+	}
+
+	err = aws.RetryCall(ctx, func(ctx context.Context) (err error) {
+		data, header, err = c.download(ctx, key, limit)
+		return err
+	})
+	return data, header, err
+}
+
+func (c *Client) download(ctx context.Context, key string, limit int64) ([]byte, http.Header, error) {
+	body, info, header, err := c.core.GetObject(ctx, c.bucket, key, minio.GetObjectOptions{})
+	if err != nil {
+		return nil, nil, translate(err)
 	}
 	defer body.Close()
 
 	data, err := io.ReadAll(io.LimitReader(body, limit))
 	if err != nil {
-		return nil, aws.Outage{Err: err}
+		return nil, nil, aws.Outage{Err: err}
 	}
 	if int64(len(data)) < min(info.Size, limit) {
-		return nil, fmt.Errorf("it has %d bytes, and a response may have %d", info.Size, aws.MaxResponseBytes)
+		return nil, nil, fmt.Errorf("it has %d bytes, and a response may have %d", info.Size, aws.MaxResponseBytes)
 	}
-	return data, nil
+	return data, header, nil
 }
 
 // Listed is an object in a list.

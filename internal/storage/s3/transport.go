@@ -19,6 +19,7 @@ type transport struct {
 	credentials  aws.Provider
 	token        func(context.Context) (string, error) // nil with credentials
 	http         *http.Client
+	generations  bool
 }
 
 func newTransport(o Options) transport {
@@ -27,7 +28,14 @@ func newTransport(o Options) transport {
 	if o.VirtualHost {
 		host = o.Bucket + "." + host
 	}
-	return transport{host: host, region: o.Region, credentials: o.Credentials, token: o.Token, http: o.HTTP}
+	return transport{
+		host:        host,
+		region:      o.Region,
+		credentials: o.Credentials,
+		token:       o.Token,
+		http:        o.HTTP,
+		generations: o.Generations,
+	}
 }
 
 func (t transport) RoundTrip(q *http.Request) (*http.Response, error) {
@@ -61,6 +69,9 @@ func (t transport) send(q *http.Request) (*http.Response, error) {
 	q = q.Clone(q.Context())
 	q.URL.Host = t.host
 	q.Host = t.host
+	if t.generations {
+		useGenerations(q.Header)
+	}
 
 	q, err := t.authorize(q)
 	if err != nil {
@@ -83,6 +94,21 @@ func (t transport) send(q *http.Request) (*http.Response, error) {
 		io.Closer
 	}{io.LimitReader(response.Body, aws.MaxResponseBytes), response.Body}
 	return response, nil
+}
+
+// useGenerations rewrites the condition of a write for Google's store. minio-go cannot send that header itself.
+func useGenerations(header http.Header) {
+	const condition = "X-Goog-If-Generation-Match"
+
+	if generation := header.Get("If-Match"); generation != "" {
+		header.Set(condition, strings.Trim(generation, `"`))
+	}
+	if header.Get("If-None-Match") == "*" {
+		header.Set(condition, "0")
+	}
+
+	header.Del("If-Match")
+	header.Del("If-None-Match")
 }
 
 func (t transport) authorize(q *http.Request) (*http.Request, error) {

@@ -191,6 +191,22 @@ func (c storeClient) Delete(ctx context.Context, key string) error {
 	return c.store.do(ctx, c.machine, true, func(ctx context.Context) error { return c.store.objects.Delete(ctx, key) })
 }
 
+// GetVersion implements objectstore.Store.
+func (c storeClient) GetVersion(ctx context.Context, key string, limit int64) (data []byte, version string, err error) {
+	err = c.store.do(ctx, c.machine, false, func(ctx context.Context) (err error) {
+		data, version, err = c.store.objects.GetVersion(ctx, key, limit)
+		return err
+	})
+	return data, version, err
+}
+
+// Replace implements objectstore.Store.
+func (c storeClient) Replace(ctx context.Context, key, version string, data []byte) error {
+	return c.store.do(ctx, c.machine, true, func(ctx context.Context) error {
+		return c.store.objects.Replace(ctx, key, version, data)
+	})
+}
+
 // troubleStore lets the store fail for one machine or for all.
 func troubleStore(r *run) (string, func()) {
 	kinds := []troubleKind{refuses, hangs, dawdles, losesReply, comesLate}

@@ -122,6 +122,14 @@ func (m *mount) List(ctx context.Context, prefix string, visit func(objectstore.
 
 func (m *mount) Delete(ctx context.Context, key string) error { return m.Load().Delete(ctx, key) }
 
+func (m *mount) GetVersion(ctx context.Context, key string, limit int64) ([]byte, string, error) {
+	return m.Load().GetVersion(ctx, key, limit)
+}
+
+func (m *mount) Replace(ctx context.Context, key, version string, data []byte) error {
+	return m.Load().Replace(ctx, key, version, data)
+}
+
 func TestARunningBrokerThatLosesTheStoreStopsLeading(t *testing.T) {
 	w := start(t, 3)
 	shared := new(mount)

@@ -42,7 +42,8 @@ func Open(o objectstore.Options, web *http.Client) *objectstore.Remote {
 		name += " at " + address.Host
 	}
 
-	return &objectstore.Remote{Name: name, Prefix: o.Prefix, Requests: blobs{client, err}, Explain: explain}
+	requests := blobs{client: client, unusable: err, anyOrder: o.AnyOrder}
+	return &objectstore.Remote{Name: name, Prefix: o.Prefix, Requests: requests, Explain: explain}
 }
 
 // sender gives up a first download that stays silent, so that another one fits into the caller's deadline.

@@ -1,6 +1,7 @@
 package azure
 
 import (
+	"bytes"
 	"context"
 	"crypto/md5"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/streaming"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/blob"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/bloberror"
@@ -28,10 +30,29 @@ var (
 type blobs struct {
 	client   *container.Client
 	unusable error // why there is no client
+	anyOrder bool
 }
 
 // Put writes a block blob with one request, and has the store verify its checksum.
 func (b blobs) Put(ctx context.Context, key string, body io.ReaderAt, size int64) error {
+	return b.put(ctx, key, body, size, nil)
+}
+
+// Replace takes an ETag as the version.
+func (b blobs) Replace(ctx context.Context, key, version string, data []byte) error {
+	condition := &blob.ModifiedAccessConditions{IfMatch: new(azcore.ETag(version))}
+	if version == "" {
+		condition = &blob.ModifiedAccessConditions{IfNoneMatch: new(azcore.ETagAny)}
+	}
+
+	err := b.put(ctx, key, bytes.NewReader(data), int64(len(data)), &blob.AccessConditions{ModifiedAccessConditions: condition})
+	if hasCode(err, bloberror.ConditionNotMet) || hasCode(err, bloberror.BlobAlreadyExists) || hasCode(err, bloberror.BlobNotFound) {
+		return objectstore.ErrConflict
+	}
+	return err
+}
+
+func (b blobs) put(ctx context.Context, key string, body io.ReaderAt, size int64, conditions *blob.AccessConditions) error {
 	if b.unusable != nil {
 		return b.unusable
 	}
@@ -45,7 +66,10 @@ func (b blobs) Put(ctx context.Context, key string, body io.ReaderAt, size int64
 	defer content.revoke()
 
 	request := streaming.NopCloser(io.NewSectionReader(content, 0, size))
-	options := &blockblob.UploadOptions{TransactionalValidation: blob.TransferValidationTypeMD5(sum.Sum(nil))}
+	options := &blockblob.UploadOptions{
+		TransactionalValidation: blob.TransferValidationTypeMD5(sum.Sum(nil)),
+		AccessConditions:        conditions,
+	}
 	response, err := b.client.NewBlockBlobClient(key).Upload(ctx, request, options)
 	if err == nil && response.ETag == nil {
 		return errNotAzure
@@ -82,23 +106,32 @@ func (b blobs) getRange(ctx context.Context, key string, offset int64, into []by
 	return nil
 }
 
-// GetStart starts again as GetRange does.
 func (b blobs) GetStart(ctx context.Context, key string, limit int64) ([]byte, error) {
-	return aws.Retry(ctx, func(ctx context.Context) ([]byte, error) { return b.getStart(ctx, key, limit) })
+	data, _, err := b.GetVersion(ctx, key, limit)
+	return data, err
 }
 
-func (b blobs) getStart(ctx context.Context, key string, limit int64) ([]byte, error) {
+// GetVersion starts again as GetRange does.
+func (b blobs) GetVersion(ctx context.Context, key string, limit int64) (data []byte, version string, err error) {
+	err = aws.RetryCall(ctx, func(ctx context.Context) (err error) {
+		data, version, err = b.getVersion(ctx, key, limit)
+		return err
+	})
+	return data, version, err
+}
+
+func (b blobs) getVersion(ctx context.Context, key string, limit int64) ([]byte, string, error) {
 	response, err := b.download(ctx, key, blob.HTTPRange{})
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	defer response.Body.Close()
 
 	data, err := io.ReadAll(io.LimitReader(response.Body, limit))
 	if err != nil {
-		return nil, aws.Outage{Err: translate(err)}
+		return nil, "", aws.Outage{Err: translate(err)}
 	}
-	return data, nil
+	return data, string(*response.ETag), nil
 }
 
 func (b blobs) download(ctx context.Context, key string, part blob.HTTPRange) (blob.DownloadResponse, error) {
@@ -139,7 +172,7 @@ func (b blobs) List(ctx context.Context, prefix string, visit func(objectstore.O
 			}
 
 			// An account with a hierarchical namespace sorts the slash first, and callers rely on the order.
-			if *item.Name < last {
+			if *item.Name < last && !b.anyOrder {
 				return errUnsorted
 			}
 			last = *item.Name

@@ -11,6 +11,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/bloberror"
 
+	"github.com/klamm/klamm/internal/foundation/retryafter"
 	"github.com/klamm/klamm/internal/security/aws"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
@@ -30,26 +31,33 @@ func (r refusal) Error() string {
 // translate shortens an error of the SDK, whose text has several lines, and may have a URL with the SAS.
 func translate(err error) error {
 	if response, ok := errors.AsType[*azcore.ResponseError](err); ok {
-		return refusal{
+		answer := refusal{
 			status:       response.StatusCode,
 			code:         bloberror.Code(response.ErrorCode),
 			asksForPause: aws.AsksForPause(response.RawResponse),
 		}
+		if retryafter.IsOutage(answer.status) {
+			return outage(answer)
+		}
+		return answer
 	}
 
 	if failed, ok := errors.AsType[*azidentity.AuthenticationFailedError](err); ok {
 		text := strings.Join(strings.Fields(strings.ReplaceAll(failed.Error(), "--", "")), " ")
 		if r := failed.RawResponse; r == nil || r.StatusCode >= 500 || r.StatusCode == http.StatusTooManyRequests {
-			return fmt.Errorf("could not get a token: %.500s", text)
+			return outage(fmt.Errorf("could not get a token: %.500s", text))
 		}
 		return fmt.Errorf("%w: %.500s", errLogin, text)
 	}
 
 	if unsent, ok := errors.AsType[*url.Error](err); ok {
-		return unsent.Err
+		return outage(unsent.Err)
 	}
 	return err
 }
+
+// outage marks an error that may pass, and for which the SDK has already repeated the request.
+func outage(err error) error { return aws.Retried{Err: aws.Outage{Err: err}} }
 
 func hasCode(err error, code bloberror.Code) bool {
 	answer, _ := errors.AsType[refusal](err)

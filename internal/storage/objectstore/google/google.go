@@ -33,6 +33,8 @@ func Open(o objectstore.Options, web *http.Client) (*objectstore.Remote, error) 
 		HTTP:     web,
 		Token:    newTokens(o.Google, web).get,
 		OnlyMD5:  true,
+
+		Generations: true,
 	})
 	if err != nil {
 		return nil, err

@@ -50,6 +50,10 @@ func newTokens(login objectstore.GoogleLogin, web *http.Client) *tokens {
 }
 
 func (t *tokens) get(ctx context.Context) (string, error) {
+	if t.login.Token != "" {
+		return t.login.Token, nil
+	}
+
 	select {
 	case <-ctx.Done():
 		return "", ctx.Err()
