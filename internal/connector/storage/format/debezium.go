@@ -22,14 +22,14 @@ const KeyVariableScale = "klamm.parquet.variable.scale"
 // Debezium has numbers from these on, and as far below zero, for infinity. Parquet's readers take the largest number of
 // a type, and its negative.
 const (
-	infiniteDays  = 2146033979
-	infiniteUnits = 9223372036825200000
+	InfiniteDays  = 2146033979
+	InfiniteUnits = 9223372036825200000
 )
 
 const (
 	day = 24 * time.Hour
-	// maxScale is PostgreSQL's limit. It keeps a record from asking for a number with billions of zeros.
-	maxScale = 131072
+	// MaxScale is PostgreSQL's limit. It keeps a record from asking for a number with billions of zeros.
+	MaxScale = 131072
 )
 
 // decoder turns a value, which has the type of its schema, into the physical value of its column.
@@ -46,7 +46,7 @@ func (c *column) debeziumLeaf(scale int) (parquet.Node, decoder) {
 	const local, utc = false, true
 	switch name + " " + string(c.schema.Type) {
 	case "time.Date int32":
-		return parquet.Date(), withInfinity[int32](infiniteDays, math.MaxInt32)
+		return parquet.Date(), withInfinity[int32](InfiniteDays, math.MaxInt32)
 	case "time.IsoDate string":
 		return parquet.Date(), isoDate
 	case "time.Time int32":
@@ -60,11 +60,11 @@ func (c *column) debeziumLeaf(scale int) (parquet.Node, decoder) {
 	case "time.ZonedTime string":
 		return parquet.TimeAdjusted(parquet.Microsecond, utc), isoTime
 	case "time.Timestamp int64":
-		return parquet.TimestampAdjusted(parquet.Millisecond, local), withInfinity[int64](infiniteUnits, math.MaxInt64)
+		return parquet.TimestampAdjusted(parquet.Millisecond, local), withInfinity[int64](InfiniteUnits, math.MaxInt64)
 	case "time.MicroTimestamp int64":
-		return parquet.TimestampAdjusted(parquet.Microsecond, local), withInfinity[int64](infiniteUnits, math.MaxInt64)
+		return parquet.TimestampAdjusted(parquet.Microsecond, local), withInfinity[int64](InfiniteUnits, math.MaxInt64)
 	case "time.NanoTimestamp int64":
-		return parquet.TimestampAdjusted(parquet.Nanosecond, local), withInfinity[int64](infiniteUnits, math.MaxInt64)
+		return parquet.TimestampAdjusted(parquet.Nanosecond, local), withInfinity[int64](InfiniteUnits, math.MaxInt64)
 	case "time.IsoTimestamp string":
 		return parquet.TimestampAdjusted(parquet.Microsecond, local), isoTimestamp
 	case "time.ZonedTimestamp string":
@@ -97,7 +97,7 @@ func withinDay(unit time.Duration) decoder {
 }
 
 func isoDate(v any) (any, error) {
-	switch micros, err := isoMicros(v.(string)); micros {
+	switch micros, err := ISOMicros(v.(string)); micros {
 	case math.MaxInt64, -math.MaxInt64:
 		return int32(micros / math.MaxInt64 * math.MaxInt32), err
 	default:
@@ -107,13 +107,15 @@ func isoDate(v any) (any, error) {
 
 // isoTime starts from the second day, so that no offset makes the count negative.
 func isoTime(v any) (any, error) {
-	micros, err := isoMicros("1970-01-02T" + v.(string))
+	micros, err := ISOMicros("1970-01-02T" + v.(string))
 	return micros % day.Microseconds(), err
 }
 
-func isoTimestamp(v any) (any, error) { return isoMicros(v.(string)) }
+func isoTimestamp(v any) (any, error) { return ISOMicros(v.(string)) }
 
-func isoMicros(text string) (int64, error) {
+// ISOMicros returns the microseconds since 1970 of Debezium's text for a date or a timestamp, which has an offset. For
+// infinity it returns the largest number, or its negative.
+func ISOMicros(text string) (int64, error) {
 	switch text {
 	case "infinity":
 		return math.MaxInt64, nil
@@ -137,7 +139,7 @@ func (c *column) withScale(scale int) decoder {
 		own, hasScale := v.(*connect.Struct).Get("scale").(int32)
 		data, _ := v.(*connect.Struct).Get("value").([]byte)
 		digits, err := values.Logical(whole, data)
-		if err != nil || !hasScale || own > maxScale || own < -maxScale {
+		if err != nil || !hasScale || own > MaxScale || own < -MaxScale {
 			return nil, errors.New("the decimal lacks a value or a valid scale")
 		}
 

@@ -43,8 +43,7 @@ func (p Parquet) Encoder(s *connect.Schema) (Encoder, error) {
 	return e, nil
 }
 
-// parquetEncoder splits values into columns as Parquet's specification describes under "Nested Encoding". A row is a series of
-// cells: the leaf's number, the repetition level, the definition level, the size plus one or 0 for null, and the bytes.
+// parquetEncoder splits values into columns. Its rows consist of [Cell].
 type parquetEncoder struct {
 	root    *column
 	leaves  []*column
@@ -99,8 +98,7 @@ func (c *column) append(dst []byte, value any, at levels) ([]byte, error) {
 	}
 	var scratch [8]byte
 	data := plainBytes(scratch[:0], physical)
-	dst = binary.AppendUvarint(appendCellHeader(dst, c.firstLeaf, at), uint64(len(data))+1)
-	return append(dst, data...), nil
+	return AppendCell(dst, c.firstLeaf, at.repetition, at.definition, data), nil
 }
 
 func (c *column) appendStruct(dst []byte, v *connect.Struct, at levels) (_ []byte, err error) {
@@ -135,7 +133,7 @@ func (c *column) appendElements(dst []byte, elements []any, at levels) (_ []byte
 
 func (c *column) appendNulls(dst []byte, at levels) []byte {
 	for leaf := c.firstLeaf; leaf < c.endLeaf; leaf++ {
-		dst = append(appendCellHeader(dst, leaf, at), 0)
+		dst = AppendNull(dst, leaf, at.repetition, at.definition)
 	}
 	return dst
 }
@@ -146,10 +144,6 @@ func (c *column) padDecimal(d connect.Decimal, digits []byte) ([]byte, error) {
 	}
 	sign := []byte{byte(int8(digits[0]) >> 7)}
 	return append(slices.Repeat(sign, c.decimalBytes()-len(digits)), digits...), nil
-}
-
-func appendCellHeader(dst []byte, leaf int, at levels) []byte {
-	return append(binary.AppendUvarint(dst, uint64(leaf)), at.repetition, at.definition)
 }
 
 // plainBytes returns a value in the plain encoding, without a length, and a boolean as a byte. It may use scratch.

@@ -1,7 +1,6 @@
 package format
 
 import (
-	"encoding/binary"
 	"fmt"
 	"io"
 	"math"
@@ -105,18 +104,15 @@ func (e *parquetEncoder) writerOptions(fileBytes int) ([]parquet.WriterOption, e
 
 // splitRow appends the cells of a row to those of their leaves. They alias the row.
 func (e *parquetEncoder) splitRow(row []byte, cells [][]parquet.Value) {
+	var cell Cell
 	for len(row) > 0 {
-		leaf, n := binary.Uvarint(row)
-		repetition, definition := row[n], row[n+1]
-		size, m := binary.Uvarint(row[n+2:])
-		row = row[n+2+m:]
+		row = cell.Cut(row)
 
 		value := parquet.NullValue()
-		if size > 0 {
-			value = e.leaves[leaf].kind.Value(row[:size-1])
-			row = row[size-1:]
+		if cell.Value != nil {
+			value = e.leaves[cell.Leaf].kind.Value(cell.Value)
 		}
-		cells[leaf] = append(cells[leaf], value.Level(int(repetition), int(definition), int(leaf)))
+		cells[cell.Leaf] = append(cells[cell.Leaf], value.Level(int(cell.Repetition), int(cell.Definition), cell.Leaf))
 	}
 }
 
