@@ -66,7 +66,7 @@ func (api *metadataAPI) metadata(ctx context.Context, c *rpc.Call, q *wire.Metad
 		a.Tags = tags
 	}
 	if query, asked := q.Tags.Field(tagged.Growth); asked {
-		a.Tags = api.growths.describe(ctx, c, query, a.Tags)
+		a.Tags = api.growths.describe(ctx, c, image, query, a.Tags)
 	}
 
 	var ids []int32

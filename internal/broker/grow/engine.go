@@ -63,7 +63,8 @@ func New(cfg Config) *Engine {
 	return e
 }
 
-// Observe applies a change of the metadata. It must come before clients can see the image, or a watch would miss their requests.
+// Observe applies a change of the metadata. Clients can see the image a moment earlier. A producer that gets its metadata in that
+// moment counts as uninformed until it writes to a new partition or asks again, which only holds the partitions longer.
 func (e *Engine) Observe(delta *metadata.Delta, image *metadata.Image) {
 	var growing map[wire.UUID]*watch
 	old := e.state.Load()

@@ -35,13 +35,12 @@ type survey struct {
 	status growth.Status
 }
 
-// Statuses says what the held partitions wait for, in the topics that include accepts.
-func (e *Engine) Statuses(ctx context.Context, include func(topic string) bool) []growth.Status {
-	s := e.state.Load()
-
+// Statuses says what the held partitions wait for, in the topics that include accepts. image is the one that clients see. The
+// engine's own can be older, and a client that has seen the new partitions would then be told that none is held.
+func (e *Engine) Statuses(ctx context.Context, image *metadata.Image, include func(topic string) bool) []growth.Status {
 	var held []*metadata.Topic
-	for id := range s.growing {
-		if t := s.image.TopicByID(id); t.Growth.HoldsAny() && include(t.Name) {
+	for t := range image.Topics() {
+		if t.Growth.HoldsAny() && include(t.Name) {
 			held = append(held, t)
 		}
 	}
@@ -50,7 +49,7 @@ func (e *Engine) Statuses(ctx context.Context, include func(topic string) bool) 
 	all := make([]growth.Status, len(held))
 	var surveys sync.WaitGroup
 	for i, t := range held {
-		surveys.Go(func() { all[i] = e.survey(ctx, s.image, t).status })
+		surveys.Go(func() { all[i] = e.survey(ctx, image, t).status })
 	}
 	surveys.Wait()
 
