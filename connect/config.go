@@ -125,8 +125,11 @@ func NoEffect(names ...string) []Key {
 	return keys
 }
 
-// ErrNoDriver is what [Key.Validate] wraps for the JDBC URL of a database that the connector has no driver for. The worker
+// ErrNotBuiltIn is what [Key.Validate] wraps for a value that only the Java connector of the same class carries out. The worker
 // then runs the connector in Java, if a plugin there has its class.
+var ErrNotBuiltIn = errors.New("the built-in connector does not support this")
+
+// ErrNoDriver is like [ErrNotBuiltIn], for the JDBC URL of a database that the connector has no driver for.
 var ErrNoDriver = errors.New("no built-in driver reads this URL")
 
 // KeyError says what is wrong with a key.

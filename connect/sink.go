@@ -37,7 +37,7 @@ type SinkEnv struct {
 // call it for each record.
 func (e SinkEnv) Topic(ctx context.Context, name string) (Topic, error) {
 	if e.FindTopic == nil {
-		return Topic{Ends: []int64{0}, CleanupPolicy: "delete"}, nil
+		return Topic{Starts: []int64{0}, Ends: []int64{0}, CleanupPolicy: "delete"}, nil
 	}
 
 	topic, err := e.FindTopic(ctx, name)
@@ -46,8 +46,10 @@ func (e SinkEnv) Topic(ctx context.Context, name string) (Topic, error) {
 
 // Topic is what a sink may need to know about its input.
 type Topic struct {
-	// Ends has the end offset of each partition.
-	Ends []int64
+	// ID tells the topic from earlier ones with its name. It is empty if the cluster has no such ids.
+	ID string
+	// Starts and Ends have the first offset and the end offset of each partition.
+	Starts, Ends []int64
 	// CleanupPolicy is the topic's cleanup.policy. It is empty if the task lacks the right DescribeConfigs.
 	CleanupPolicy string
 }

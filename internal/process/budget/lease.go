@@ -10,6 +10,10 @@ const (
 	ReadAhead Purpose = iota
 	// SinkBatches is decompressed batches that are too large for the share of their sink.
 	SinkBatches
+	// TableRows is the rows that the sinks of Iceberg tables have not written yet, and the indexes of their keys.
+	TableRows
+	// TableMerges is the buffers with which those sinks merge files.
+	TableMerges
 
 	purposes
 )

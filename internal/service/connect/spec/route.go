@@ -206,11 +206,7 @@ func (w *Worker) findLack(raw map[string]string) (key, reason string) {
 		}
 	}
 
-	if key := w.findUnknownDriver(raw); key != "" {
-		return key, "Klamm lacks a driver for the database in " + key
-	}
-
-	return "", ""
+	return w.findUnknownValue(raw)
 }
 
 // builtIn returns the full name of a class if this binary has it, and otherwise "".
@@ -234,20 +230,27 @@ func (w *Worker) builtIn(class Class) string {
 	return ""
 }
 
-// findUnknownDriver returns the key whose JDBC URL the connector has no driver for, or "".
-func (w *Worker) findUnknownDriver(raw map[string]string) string {
+// findUnknownValue returns the key whose value only Java's connector carries out, and why. Both are empty if there is none.
+func (w *Worker) findUnknownValue(raw map[string]string) (key, reason string) {
 	plugin, err := w.Find(strings.TrimSpace(raw[keyClass]))
 	if err != nil {
-		return ""
+		return "", ""
 	}
 
 	values, _ := w.newConnector(raw).resolve(raw) // Parse reports the problems
 	for _, key := range plugin.Definition().Keys {
 		value := strings.TrimSpace(values[key.Name])
-		if key.Validate != nil && strings.HasPrefix(value, "jdbc:") && errors.Is(key.Validate(value), connect.ErrNoDriver) {
-			return key.Name
+		if key.Validate == nil || value == "" {
+			continue
+		}
+
+		switch err := key.Validate(value); {
+		case errors.Is(err, connect.ErrNoDriver) && strings.HasPrefix(value, "jdbc:"):
+			return key.Name, "Klamm lacks a driver for the database in " + key.Name
+		case errors.Is(err, connect.ErrNotBuiltIn):
+			return key.Name, "Klamm's own connector does not support its " + key.Name
 		}
 	}
 
-	return ""
+	return "", ""
 }

@@ -3,6 +3,7 @@ package task
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 
@@ -16,14 +17,24 @@ import (
 // findTopic is connect.SinkEnv.FindTopic.
 func (s *sink) findTopic(ctx context.Context, name string) (topic connect.Topic, err error) {
 	err = WithClient(ctx, s.Spec, "consumer", func(cl *client.Client) error {
-		ends, err := cl.Admin.ListEndOffsets(ctx, name)
-		if err := cmp.Or(err, ends.Error()); err != nil {
+		details, err := cl.Admin.ListTopics(ctx, name)
+		if err := cmp.Or(err, details.Error()); err != nil {
+			return err
+		}
+		if id := details[name].ID; id != (kadm.TopicID{}) {
+			topic.ID = base64.RawURLEncoding.EncodeToString(id[:])
+		}
+
+		starts, startsErr := cl.Admin.ListStartOffsets(ctx, name)
+		ends, endsErr := cl.Admin.ListEndOffsets(ctx, name)
+		if err := cmp.Or(startsErr, endsErr, starts.Error(), ends.Error()); err != nil {
 			return err
 		}
 
-		topic.Ends = make([]int64, len(ends[name]))
-		for partition := range topic.Ends {
-			topic.Ends[partition] = ends[name][int32(partition)].Offset
+		topic.Starts, topic.Ends = make([]int64, len(ends[name])), make([]int64, len(ends[name]))
+		for partition := range int32(len(topic.Ends)) {
+			topic.Starts[partition] = starts[name][partition].Offset
+			topic.Ends[partition] = ends[name][partition].Offset
 		}
 
 		topic.CleanupPolicy, err = cleanupPolicy(ctx, cl, name)
