@@ -40,6 +40,8 @@ type beside struct {
 	insecure bool
 	// dev and ephemeral are for services.Node.
 	dev, ephemeral bool
+	// warehouse is for services.Node.
+	warehouse string
 	// login returns the client properties of the services' user at the node's address. It may be nil.
 	login func() (map[string]string, error)
 	// private lists the node's configuration and secret files and directories that no configuration key names.
@@ -181,6 +183,7 @@ func (s *beside) process(cfg nodeconfig.Config) services.Process {
 			Dev:              s.dev,
 			Ephemeral:        s.ephemeral,
 			DataDir:          cfg.LogDirs[0],
+			Warehouse:        s.warehouse,
 			Certificate:      nodeCertificate(cfg),
 			AwaitTopic:       s.awaitTopic,
 			AwaitDelayTopics: s.awaitDelayTopics,

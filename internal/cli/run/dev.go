@@ -4,6 +4,7 @@ package run
 
 import (
 	"cmp"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"log/slog"
@@ -120,6 +121,13 @@ func Dev(a *app.App) *cobra.Command {
 			otherPort: d.elsewhere(f.Changed("data-dir")), otherwise: "klamm dev --data-dir ANOTHER",
 		}
 		p.services.private = append(configFiles("", nil, *overrides), d.secure)
+		if p.services.warehouse, err = filepath.Abs(d.warehouse()); err != nil {
+			return err
+		}
+		if d.ephemeral {
+			defer os.RemoveAll(p.services.warehouse)
+		}
+
 		login := ""
 		if d.files != nil {
 			login = secure.ClientFile(d.files.Path)
@@ -329,4 +337,13 @@ func parseLevel(c *cobra.Command, s string) (slog.Level, error) {
 		return 0, app.Usage(c, "--log-level %s: the levels are debug, info, warn and error", s)
 	}
 	return l, nil
+}
+
+// warehouse returns the directory for tables, which the first of them creates. Other programs read them, so they are files even
+// if the node is ephemeral.
+func (d *dev) warehouse() string {
+	if d.ephemeral {
+		return filepath.Join(os.TempDir(), "klamm-warehouse-"+rand.Text())
+	}
+	return filepath.Join(d.dir, "warehouse")
 }

@@ -23,6 +23,8 @@ type Files struct {
 	AllowedKey string
 	// Reserved is out of reach even there.
 	Reserved Reserved
+	// SetAside is a directory that the process has made for this use. It is allowed even in the data of a node. It may be empty.
+	SetAside string
 	// Trusted allows any path outside the data of nodes, because the service's own user has given the configuration.
 	Trusted bool
 }
@@ -56,6 +58,8 @@ func (f Files) check(file client.File, providerPaths []string) error {
 	}
 
 	switch {
+	case f.SetAside != "" && len(relativePaths([]string{f.SetAside}, path)) > 0:
+		return nil
 	case isBelow(dataMarks, path):
 		return f.refuse(path, "it is in the data directory of a node; choose another directory")
 	case f.Trusted:

@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/connect"
 	"github.com/klamm/klamm/internal/service/connect/herder"
+	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/console"
 	"github.com/klamm/klamm/internal/service/mirror"
 	"github.com/klamm/klamm/internal/service/registry"
@@ -40,6 +41,9 @@ func connectDefaults(n *Node) map[string]string {
 	if n.Dev {
 		properties["allowed.paths"] = "."
 	}
+	if n.Warehouse != "" {
+		properties[spec.KeyWarehouse] = n.Warehouse
+	}
 	return properties
 }
 
@@ -47,6 +51,7 @@ func parseConnect(properties map[string]string, prefix string, p Process) (*Conf
 	o, err := connect.ParseOptions(properties, prefix, p.Environ, p.Connectors)
 	if n := p.Node; n != nil {
 		o.Mode, o.Worker.BesideNode = herder.OnDemand, true
+		o.Worker.DevWarehouse = n.Warehouse
 		if n.Dev {
 			o.Mode = herder.OnDemandAlone
 			o.AwaitTopic = n.AwaitTopic

@@ -42,6 +42,8 @@ type Node struct {
 	Ephemeral bool
 	// DataDir is its first log directory.
 	DataDir string
+	// Warehouse is the absolute path of the directory for the tables of klamm dev, or "".
+	Warehouse string
 	// Certificate has the ssl keys of the node's certificate, which serves the https listeners that have none. It may be nil.
 	Certificate map[string]string
 	// AwaitTopic returns nil once a topic exists.

@@ -1,12 +1,16 @@
 package herder
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/erasures"
 	"github.com/klamm/klamm/internal/kafka/release"
@@ -17,6 +21,25 @@ import (
 
 // eraseTimeout limits how long a deletion waits for the erasure of its secrets to be accepted.
 const eraseTimeout = 10 * time.Second
+
+// TokenSecret returns what all workers derive the key for the catalog's tokens from. The salt is the id of the config topic, which
+// only those know who may describe it. Either is empty if there is none.
+func (h *Herder) TokenSecret(ctx context.Context) (secret, salt string, err error) {
+	secret, err = h.o.Worker.TokenSecret()
+	if err != nil || secret == "" || h.o.Mode == Standalone {
+		return "", "", err
+	}
+
+	name := h.o.Worker.Topic("config").Name
+	err = h.withClient(ctx, func(ctx context.Context, cl *client.Client) error {
+		details, err := cl.Admin.ListTopics(ctx, name)
+		if id := details[name].ID; id != (kadm.TopicID{}) {
+			salt = id.String()
+		}
+		return cmp.Or(err, ignore(details[name].Err, kerr.UnknownTopicOrPartition))
+	})
+	return secret, salt, err
+}
 
 // configTopics returns the topics that have a connector's configuration.
 func (h *Herder) configTopics(c store.Connector) []store.Topic {

@@ -48,6 +48,11 @@ func (a *API) routes() map[string]endpoint {
 		"DELETE" + c + "/offsets":   a.resetOffsets,
 		"POST" + c + "/signals":     a.signal,
 
+		"GET /tables":                    a.listTables,
+		"GET /tables/defaults":           a.tableDefaults,
+		"GET" + c + "/tables/{table}":    a.describeTable,
+		"DELETE" + c + "/tables/{table}": a.dropTable,
+
 		"GET /connector-plugins":                 a.listPlugins,
 		"GET /connector-plugins/{plugin}/config": a.pluginKeys,
 		validationRoute:                          a.validate,

@@ -1,4 +1,4 @@
-// Package rest serves the REST API of Java's Connect worker.
+// Package rest serves the REST API of Java's Connect worker, and the tables of its connectors as an Iceberg catalog.
 package rest
 
 import (
@@ -45,6 +45,7 @@ type API struct {
 	logins  *access.Logins
 	log     *slog.Logger
 	mux     *http.ServeMux
+	catalog *catalog
 	origins http.CrossOriginProtection
 }
 
@@ -54,6 +55,8 @@ type endpoint func(*http.Request) (status int, body any, err error)
 // New returns the API of a worker. logins is nil if anybody may use it.
 func New(h *herder.Herder, w *spec.Worker, logins *access.Logins, log *slog.Logger, metrics prometheus.Gatherer) *API {
 	a := &API{herder: h, worker: w, logins: logins, log: log, mux: http.NewServeMux()}
+	a.catalog = newCatalog(h, newTokens(logins, h.TokenSecret))
+
 	paths := map[string]bool{}
 	for pattern, e := range a.routes() {
 		a.mux.Handle(pattern, a.handler(e))
@@ -78,6 +81,11 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path != "/" && strings.HasSuffix(r.URL.EscapedPath(), "/") { // many scripts post to /connectors/
 		r.URL.Path, r.URL.RawPath = strings.TrimSuffix(r.URL.Path, "/"), strings.TrimSuffix(r.URL.RawPath, "/")
 	}
+	if strings.HasPrefix(r.URL.Path+"/", CatalogPath+"/") { // its readers need no right on connectors, and change nothing
+		a.catalog.ServeHTTP(w, r)
+		return
+	}
+
 	login, err := a.admit(r)
 	if login != nil {
 		w.Header().Set(access.OperatorHeader, a.worker.Topic("config").Name)
@@ -166,6 +174,12 @@ func errorf(status int, format string, args ...any) error {
 }
 
 func fail(w http.ResponseWriter, err error) {
+	refusal := refusalOf(w, err)
+	respond(w, refusal.Status, refusal)
+}
+
+// refusalOf returns the status and the message for an error, and sets the headers that go with them.
+func refusalOf(w http.ResponseWriter, err error) *herder.Error {
 	refusal, ok := errors.AsType[*herder.Error](err)
 	if !ok {
 		refusal = &herder.Error{Status: http.StatusInternalServerError, Message: err.Error()}
@@ -194,7 +208,7 @@ func fail(w http.ResponseWriter, err error) {
 		refusal.Status = http.StatusRequestEntityTooLarge
 	}
 	// The errors of clients repeat URLs.
-	respond(w, refusal.Status, &herder.Error{Status: refusal.Status, Message: spec.Mask{}.Scrub(refusal.Message, nil)})
+	return &herder.Error{Status: refusal.Status, Message: spec.Mask{}.Scrub(refusal.Message, nil)}
 }
 
 func respond(w http.ResponseWriter, status int, body any) {

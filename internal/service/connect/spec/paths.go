@@ -1,12 +1,26 @@
 package spec
 
 import (
+	"slices"
+
+	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/service/secrets"
 )
 
 // CheckPath returns an error unless the connector may read and write a local file, which need not exist.
-func (c *Connector) CheckPath(path string) error { return c.files().Check(client.File{Path: path}) }
+// A connector that keeps tables may also use the worker's warehouse.
+func (c *Connector) CheckPath(path string) error {
+	files := c.files()
+	if _, keepsTables := c.Plugin.(connect.TableKeeper); keepsTables {
+		files.SetAside = c.Worker.DevWarehouse
+		if dir := c.Worker.warehouseDir(); dir != "" {
+			files.Allowed = append(slices.Clip(files.Allowed), dir)
+		}
+	}
+
+	return files.Check(client.File{Path: path})
+}
 
 // CheckTrustStore returns an error unless the connector may read the certificates to trust from a local file.
 func (c *Connector) CheckTrustStore(path string) error {

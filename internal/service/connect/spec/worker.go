@@ -43,6 +43,8 @@ type Worker struct {
 	Environ []string
 	// BesideNode says that the environment is a node's.
 	BesideNode bool
+	// DevWarehouse is the directory that klamm dev has set aside for tables, or "". It may be in the node's data.
+	DevWarehouse string
 
 	installed installations
 }
@@ -59,7 +61,7 @@ func ParseWorker(values map[string]string, prefix string, environ []string) (*Wo
 	w.ReserveOwn(config.Prefixed(""), environ)
 	w.Reserve(config.String("offset.storage.file.filename"))
 	w.reservePlugins()
-	problems := KeyErrors(err)
+	problems := append(KeyErrors(err), w.checkWarehouseProperties()...)
 
 	// Unlike Keys.Parse, a worker leaves the spaces around a client property, and removes secrets from its errors.
 	keys := workerKeys(w.Client)

@@ -112,6 +112,7 @@ func keyGroups() []keyGroup {
 		{keys: listenerKeys()},
 		{keys: connectorDefaultKeys()},
 		{keys: registryKeys(), since: "0.8"},
+		{keys: tableKeys(), since: "0.8"},
 		{keys: policyKeys()},
 		{keys: limitKeys(), since: "0.5"},
 		{keys: groupKeys()},

@@ -1,0 +1,125 @@
+package spec
+
+import (
+	"errors"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/service/secrets"
+)
+
+// The keys of a worker for tables.
+const (
+	KeyWarehouse   = "warehouse"
+	keyTokenSecret = "catalog.token.secret"
+)
+
+// The keys with which a [connect.TableKeeper] names its catalog.
+const (
+	CatalogPrefix       = "iceberg.catalog."
+	KeyCatalogType      = CatalogPrefix + "type"
+	KeyCatalogURI       = CatalogPrefix + "uri"
+	KeyCatalogWarehouse = CatalogPrefix + "warehouse"
+)
+
+// TableDefaults are what a worker offers to new tables. They have no secret.
+type TableDefaults struct {
+	// Catalog has the keys of a connector for the worker's warehouse. It is empty if the worker has none.
+	Catalog map[string]string `json:"catalog"`
+	// HasRegistry says that converters need no URL for the cluster's schema registry.
+	HasRegistry bool `json:"has_registry"`
+}
+
+// TableDefaults returns the settings for new tables. Connectors do not inherit them, so that a change moves no table.
+func (w *Worker) TableDefaults() TableDefaults {
+	d := TableDefaults{Catalog: map[string]string{}, HasRegistry: len(w.Config.List(registryclient.KeyURL)) > 0}
+	if warehouse := w.Config.String(KeyWarehouse); warehouse != "" {
+		for key, value := range w.Config.Prefixed(KeyWarehouse + ".") {
+			d.Catalog[CatalogPrefix+key] = value
+		}
+		d.Catalog[KeyCatalogWarehouse] = warehouse
+	}
+
+	return d
+}
+
+// TokenSecret returns a secret that the workers of a cluster share, or "" if they have none.
+func (w *Worker) TokenSecret() (string, error) {
+	if secret := w.Config.String(keyTokenSecret); secret != "" {
+		return secret, nil
+	}
+
+	// The settings of other mechanisms may have nothing but names and paths.
+	mechanism := strings.ToUpper(strings.TrimSpace(w.Client["sasl.mechanism"]))
+	if mechanism != "PLAIN" && !strings.HasPrefix(mechanism, "SCRAM-") {
+		return "", nil
+	}
+
+	password := w.Client["sasl.password"]
+	switch {
+	case password == "":
+		return w.Client["sasl.jaas.config"], nil
+	case w.Secret != nil:
+		return w.Secret(password)
+	}
+	return password, nil
+}
+
+func tableKeys() []connect.Key {
+	return []connect.Key{
+		{
+			Name: KeyWarehouse, Validate: checkWarehouse,
+			Doc: "The URL or the directory in which klamm table create puts new tables, such as s3://lake/tables. " +
+				"By default none, and a directory in the data of klamm dev.",
+		},
+		{
+			Name: KeyWarehouse + ".*",
+			Doc:  "One of Iceberg's properties for that warehouse, such as s3.endpoint. New tables get a copy, so it cannot be a secret.",
+		},
+		{
+			Name: keyTokenSecret, Type: connect.KeyPassword,
+			Doc: "Encrypts the tokens of the Iceberg catalog. Use the same value on all workers. By default, the worker's own " +
+				"password. Without either, a token only works on the worker that has issued it.",
+		},
+	}
+}
+
+func checkWarehouse(warehouse string) error {
+	switch {
+	case client.WithoutPasswords(warehouse) != warehouse:
+		return errors.New("the URL has a password, which every table would show; remove it")
+	case warehouse != "" && !strings.Contains(warehouse, ":/") && !filepath.IsAbs(warehouse):
+		return errors.New("expected a URL such as s3://lake/tables, or an absolute path")
+	}
+	return nil
+}
+
+// checkWarehouseProperties refuses secrets, which everybody who may list connectors could read.
+func (w *Worker) checkWarehouseProperties() (problems []*connect.KeyError) {
+	const reason = "this is a secret; give the worker the store's credentials in its environment, or each table a reference " +
+		"to a config provider"
+
+	properties := w.Config.Prefixed(KeyWarehouse + ".")
+	for _, key := range slices.Sorted(maps.Keys(properties)) {
+		if secrets.Redact(key, properties[key]) != properties[key] {
+			problems = append(problems, &connect.KeyError{Key: KeyWarehouse + "." + key, Reason: reason})
+		}
+	}
+
+	return problems
+}
+
+// warehouseDir returns the worker's warehouse if that is a local directory, and otherwise "".
+func (w *Worker) warehouseDir() string {
+	path := strings.TrimPrefix(w.Config.String(KeyWarehouse), "file:")
+	if !filepath.IsAbs(path) {
+		return ""
+	}
+
+	return filepath.Clean(path)
+}
