@@ -42,6 +42,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/share"
 	"github.com/klamm/klamm/internal/cli/sql"
 	"github.com/klamm/klamm/internal/cli/streams"
+	"github.com/klamm/klamm/internal/cli/table"
 	"github.com/klamm/klamm/internal/cli/team"
 	"github.com/klamm/klamm/internal/cli/token"
 	"github.com/klamm/klamm/internal/cli/topic"
@@ -167,7 +168,7 @@ func Root(a *app.App) *cobra.Command {
 		properties.Init(a), properties.Noun(a, run.Checks()), run.Format(a))
 	add("data", topic.Noun(a), recordcmd.Produce(a), recordcmd.Consume(a), recordcmd.Tail(a), group.Noun(a),
 		share.Noun(a), queue.Noun(a), sql.Noun(a, run.SQLServe(a)), streams.Noun(a), schemacmd.Noun(a),
-		connectcmd.Noun(a), job.Noun(a), txn.Noun(a))
+		connectcmd.Noun(a), table.Noun(a), job.Noun(a), txn.Noun(a))
 	add("operate", cluster.Noun(a, apply.Export(a)), apply.Command(a), cluster.Nodes(a), partition.Noun(a), backup.Noun(a),
 		mirror.Noun(a, run.MirrorServe(a)), team.Noun(a), user.Noun(a),
 		token.Noun(a), acls.Noun(a), quota.Noun(a), explain.Command(a), debug.Clients(a), debug.Doctor(a, run.Checks()),

@@ -60,7 +60,7 @@ var printNothing = []string{
 	"mirror pause", "mirror resume", "mirror delete", "mirror serve", "connect plugins add", "connect plugins remove",
 	"cluster export", "queue create", "queue alter", "queue send", "queue work", "queue retry", "queue delete",
 	"queue pause", "queue resume", "queue discard", "streams accept-failover", "job accept", "topic open-partitions",
-	"queue schedule add", "queue schedule remove", "mcp",
+	"queue schedule add", "queue schedule remove", "mcp", "table delete",
 }
 
 // readRecords are the commands whose -o is the offset to start at and whose -f is the format.

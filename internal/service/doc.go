@@ -21,6 +21,7 @@
 //   - connect: the Connect worker, which joins the packages below it (DESIGN.md, service.go)
 //   - sql: the SQL server, which joins the packages below it and gives each user a session (service.go, sessions.go)
 //   - connectclient: manages the connectors of a worker, for the command line and the console (connectors.go)
+//   - tables: creates and deletes the connectors that keep Iceberg tables, and tells readers how to reach those (plan.go)
 //   - converge: makes a cluster and its services match files, and exports them as one (plan.go, export.go)
 //   - sqlclient: sends statements to a SQL server, for the command line and the console (client.go)
 //   - console: the web console: its built page, its API and its logins; web has the page's sources, and openid is

@@ -1,0 +1,132 @@
+package tables
+
+import (
+	"cmp"
+	"maps"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/service/connect/spec"
+	"github.com/klamm/klamm/internal/service/connectclient"
+)
+
+// Class is the connector that writes tables.
+const Class = "org.apache.iceberg.connect.IcebergSinkConnector"
+
+// The keys of that connector.
+const (
+	keyTopics      = "topics"
+	keyTables      = "iceberg.tables"
+	keyUpsert      = "iceberg.tables.upsert-mode-enabled"
+	keyIDColumns   = "iceberg.tables.default-id-columns"
+	keyPartitionBy = "iceberg.tables.default-partition-by"
+	keyInterval    = "iceberg.control.commit.interval-ms"
+	keyTypes       = "klamm.iceberg.column.types"
+)
+
+const defaultNamespace = "default"
+
+// Mode says how records become rows.
+type Mode string
+
+// The modes. Without one, compacted topics and change events are upserted, and other topics appended.
+const (
+	Append Mode = "append"
+	Upsert Mode = "upsert"
+)
+
+// Draft is what a user says about a table. Only Topic is required.
+type Draft struct {
+	// Topic may also name a materialized view.
+	Topic string
+	// Name is NAMESPACE.TABLE, or a table in the default namespace.
+	Name string
+	// Warehouse is a URL or an absolute path. With Catalog, it is that catalog's name for one.
+	Warehouse string
+	// Catalog is the URL of another REST catalog.
+	Catalog string
+	Mode    Mode
+	// Key names the columns that identify a row, and so implies Upsert.
+	Key []string
+	// PartitionBy has expressions such as day(created), with commas between them.
+	PartitionBy string
+	// Interval is the time between commits.
+	Interval time.Duration
+	// Types has entries such as price:double.
+	Types []string
+	// Format is that of the values.
+	Format Format
+	// Config has keys of the connector, which replace all others.
+	Config map[string]string
+}
+
+// ConnectorOf returns the name of the connector that is created for a table.
+func ConnectorOf(table string) string { return "table-" + table }
+
+// FullName returns the table's name with its namespace. By default, the name is the topic's, in a form that all engines take.
+func (d Draft) FullName() string {
+	name := cmp.Or(d.Name, strings.NewReplacer(".", "_", "-", "_", " ", "_").Replace(strings.ToLower(d.Topic)))
+	if !strings.Contains(name, ".") {
+		return defaultNamespace + "." + name
+	}
+	return name
+}
+
+// Check returns the mistakes that need no cluster to be found.
+func (d Draft) Check() error {
+	switch {
+	case d.Topic == "":
+		return failure.Invalid("a table needs a topic")
+	case d.Mode != "" && d.Mode != Append && d.Mode != Upsert:
+		return failure.Invalid("the mode %q is neither %s nor %s", d.Mode, Append, Upsert)
+	case d.Mode == Append && len(d.Key) > 0:
+		return failure.Invalid("a table that appends has no key; leave out one of the two")
+	case d.Interval != 0 && d.Interval < time.Millisecond:
+		return failure.Invalid("the interval must be at least 1ms")
+	}
+
+	for _, entry := range d.Types {
+		if column, kind, _ := strings.Cut(entry, ":"); column == "" || kind == "" {
+			return failure.Invalid("the type %q is not COLUMN:TYPE, such as price:double", entry)
+		}
+	}
+
+	// These decide which table it is, which is checked before the configuration is complete.
+	for _, key := range []string{"name", connectclient.KeyClass, keyTopics, "topics.regex", keyTables} {
+		if _, isSet := d.Config[key]; isSet {
+			return failure.Invalid("the key %s follows from the topic and the name; klamm connect create takes any connector", key)
+		}
+	}
+
+	return d.Format.check()
+}
+
+// settings returns the keys of the connector that follow from the draft, without those of Config.
+func (d Draft) settings() map[string]string {
+	config := map[string]string{
+		"name":                   ConnectorOf(d.FullName()),
+		connectclient.KeyClass:   Class,
+		keyTopics:                d.Topic,
+		keyTables:                d.FullName(),
+		spec.KeyCatalogWarehouse: d.Warehouse,
+		spec.KeyCatalogURI:       d.Catalog,
+		keyIDColumns:             strings.Join(d.Key, ","),
+		keyPartitionBy:           d.PartitionBy,
+		keyTypes:                 strings.Join(d.Types, ","),
+	}
+
+	if d.Catalog != "" {
+		config[spec.KeyCatalogType] = "rest"
+	}
+	if d.Mode != "" || len(d.Key) > 0 {
+		config[keyUpsert] = strconv.FormatBool(d.Mode != Append)
+	}
+	if d.Interval != 0 {
+		config[keyInterval] = strconv.FormatInt(d.Interval.Milliseconds(), 10)
+	}
+
+	maps.DeleteFunc(config, func(_, value string) bool { return value == "" })
+	return config
+}
