@@ -49,7 +49,7 @@ func Keys() service.Keys { return spec.WorkerKeys() }
 func ParseOptions(properties map[string]string, prefix string, environ []string, connectors []sdk.Connector) (o Options, err error) {
 	o.Worker, err = spec.ParseWorker(properties, prefix, environ)
 	o.Worker.Connectors = connectors
-	problems, config := []error{err, checkConnectors(connectors)}, o.Worker.Config
+	problems, config := []error{err, checkConnectors(connectors), o.Worker.CheckWarehouse(prefix)}, o.Worker.Config
 	if listeners := config.String("listeners"); listeners != "" {
 		if o.HTTP.Listeners, err = service.ParseListeners(listeners); err != nil {
 			problems = append(problems, fmt.Errorf("%slisteners: %w", prefix, err))

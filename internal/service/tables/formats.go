@@ -74,8 +74,6 @@ func (f Format) converter(key string) map[string]string {
 		return map[string]string{
 			key:                     "org.apache.kafka.connect.json.JsonConverter",
 			key + ".schemas.enable": fmt.Sprint(f == ConnectJSON),
-			// By default, the converter would store a column's default where the source has NULL.
-			key + ".replace.null.with.default": "false",
 		}
 	case Text:
 		return map[string]string{key: "org.apache.kafka.connect.storage.StringConverter"}

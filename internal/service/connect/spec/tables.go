@@ -10,7 +10,6 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/data/registryclient"
-	"github.com/klamm/klamm/internal/service/secrets"
 )
 
 // The keys of a worker for tables.
@@ -99,19 +98,28 @@ func checkWarehouse(warehouse string) error {
 	return nil
 }
 
-// checkWarehouseProperties refuses secrets, which everybody who may list connectors could read.
-func (w *Worker) checkWarehouseProperties() (problems []*connect.KeyError) {
+// CheckWarehouse refuses secrets among the properties of the worker's warehouse, because everybody who may list connectors can
+// read those. It needs Connectors. Errors put prefix before a key.
+func (w *Worker) CheckWarehouse(prefix string) error {
 	const reason = "this is a secret; give the worker the store's credentials in its environment, or each table a reference " +
 		"to a config provider"
 
-	properties := w.Config.Prefixed(KeyWarehouse + ".")
-	for _, key := range slices.Sorted(maps.Keys(properties)) {
-		if secrets.Redact(key, properties[key]) != properties[key] {
-			problems = append(problems, &connect.KeyError{Key: KeyWarehouse + "." + key, Reason: reason})
+	var passwords []connect.Key
+	for _, c := range w.Connectors {
+		if _, keepsTables := c.(connect.TableKeeper); keepsTables {
+			passwords = append(passwords, w.secretKeys(map[string]string{keyClass: c.Definition().Class})...)
 		}
 	}
 
-	return problems
+	var problems []error
+	properties := w.Config.Prefixed(KeyWarehouse + ".")
+	for _, key := range slices.Sorted(maps.Keys(properties)) {
+		if redact(CatalogPrefix+key, properties[key], passwords) != properties[key] {
+			problems = append(problems, &connect.KeyError{Key: prefix + KeyWarehouse + "." + key, Reason: reason})
+		}
+	}
+
+	return errors.Join(problems...)
 }
 
 // warehouseDir returns the worker's warehouse if that is a local directory, and otherwise "".

@@ -61,7 +61,7 @@ func ParseWorker(values map[string]string, prefix string, environ []string) (*Wo
 	w.ReserveOwn(config.Prefixed(""), environ)
 	w.Reserve(config.String("offset.storage.file.filename"))
 	w.reservePlugins()
-	problems := append(KeyErrors(err), w.checkWarehouseProperties()...)
+	problems := KeyErrors(err)
 
 	// Unlike Keys.Parse, a worker leaves the spaces around a client property, and removes secrets from its errors.
 	keys := workerKeys(w.Client)
