@@ -30,6 +30,10 @@ var kinds = map[string]func(t *testing.T) func() catalog.Catalog{
 		properties := map[string]string{"warehouse": "file://" + t.TempDir()}
 		return func() catalog.Catalog { return open(t, properties) }
 	},
+	"rest": func(t *testing.T) func() catalog.Catalog {
+		uri := serve(t, newServer(t))
+		return func() catalog.Catalog { return openREST(t, uri) }
+	},
 }
 
 func forEachCatalog(t *testing.T, test func(t *testing.T, newClient func() catalog.Catalog)) {

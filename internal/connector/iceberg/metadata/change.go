@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// keyFormatVersion is no property, but catalogs take it among those of a new table.
-	keyFormatVersion = "format-version"
+	// KeyFormatVersion is no property, but catalogs take it among those of a new table.
+	KeyFormatVersion = "format-version"
 	// keyPreviousVersions limits the metadata log.
 	keyPreviousVersions     = "write.metadata.previous-versions-max"
 	defaultPreviousVersions = 100
@@ -34,10 +34,20 @@ type Change struct {
 	RemoveSnapshots []int64
 }
 
+// CheckProperties refuses the properties of a new table if they ask for another format version.
+func CheckProperties(properties map[string]string) error {
+	if version, ok := properties[KeyFormatVersion]; ok && version != strconv.Itoa(FormatVersion) {
+		return fmt.Errorf("the table property format-version is %.20q, and Klamm writes version 2; remove it", version)
+	}
+	return nil
+}
+
 // New returns the metadata of an empty table. The schema and the spec keep their field ids.
-func New(uuid, location string, schema *ice.Schema, spec ice.PartitionSpec, properties map[string]string, now time.Time) (*Table, error) {
-	if version, ok := properties[keyFormatVersion]; ok && version != strconv.Itoa(FormatVersion) {
-		return nil, fmt.Errorf("the table property format-version is %.20q, and Klamm writes version 2; remove it", version)
+func New(
+	uuid, location string, schema *ice.Schema, spec ice.PartitionSpec, properties map[string]string, now time.Time,
+) (*Table, error) {
+	if err := CheckProperties(properties); err != nil {
+		return nil, err
 	}
 
 	t := &Table{
@@ -46,7 +56,7 @@ func New(uuid, location string, schema *ice.Schema, spec ice.PartitionSpec, prop
 		LastUpdatedMs: now.UnixMilli(),
 		Properties:    maps.Clone(properties),
 	}
-	delete(t.Properties, keyFormatVersion)
+	delete(t.Properties, KeyFormatVersion)
 
 	if err := t.addSchema(schema); err != nil {
 		return nil, err
@@ -55,7 +65,10 @@ func New(uuid, location string, schema *ice.Schema, spec ice.PartitionSpec, prop
 		return nil, err
 	}
 
-	return t, t.complete()
+	if err := t.complete(); err != nil {
+		return nil, fmt.Errorf("the new table's metadata would be invalid: %w", err)
+	}
+	return t, nil
 }
 
 // Apply returns the table after a change. location is that of t's own file, which goes into the metadata log.

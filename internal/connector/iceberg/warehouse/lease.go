@@ -136,8 +136,8 @@ func (g *Grant) apply(own map[string]string, location string) (prefix string, pr
 		layer = withoutEmpty(layer)
 
 		// The parts of different logins must not mix.
-		if hasCredentials(layer) {
-			maps.DeleteFunc(properties, func(key, _ string) bool { return isCredential(key) || key == keyRole })
+		if HasCredentials(layer) {
+			maps.DeleteFunc(properties, func(key, _ string) bool { return isCredential(key) })
 		}
 		maps.Copy(properties, layer)
 	}
@@ -155,7 +155,7 @@ func (g *Grant) layers() []map[string]string {
 
 func (g *Grant) hasCredentials() bool {
 	for _, layer := range g.layers() {
-		if hasCredentials(layer) {
+		if HasCredentials(layer) {
 			return true
 		}
 	}
@@ -180,7 +180,8 @@ func (g *Grant) expiry() (first time.Time) {
 	return first
 }
 
-func hasCredentials(properties map[string]string) bool {
+// HasCredentials reports whether properties have a login for a store.
+func HasCredentials(properties map[string]string) bool {
 	for key, value := range properties {
 		if value != "" && isCredential(key) {
 			return true
@@ -192,7 +193,7 @@ func hasCredentials(properties map[string]string) bool {
 
 func isCredential(key string) bool {
 	switch key {
-	case keyAccessKey, keySecretKey, keySessionToken, keyAzureAccount, keyAzureKey, keyGoogleToken:
+	case keyAccessKey, keySecretKey, keySessionToken, keyRole, keyAzureAccount, keyAzureKey, keyGoogleToken:
 		return true
 	}
 
