@@ -64,6 +64,7 @@ type column struct {
 	byName           map[string]int
 	nesting          int  // the number of columns around it
 	pinned           bool // Options.Types gives its type
+	needsLong        bool // a double would round one of the integers that Evolve has seen
 	inferred         bool // Evolve is adding it, with a type that it took from a value
 
 	// newLayout sets these.

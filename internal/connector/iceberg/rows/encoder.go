@@ -26,9 +26,10 @@ type Encoder struct {
 
 	// These describe the record that is being encoded.
 	data       []byte
-	slots      []slot // a stack, with the fields of the record and of each struct around the current value
-	starts     []int  // where each top-level column begins in data
-	valuesOnly bool   // what a schema declares is no reason to evolve
+	slots      []slot  // a stack, with the fields of the record and of each struct around the current value
+	entries    []entry // a stack, with the entries of each map around the current value
+	starts     []int   // where each top-level column begins in data
+	valuesOnly bool    // what a schema declares is no reason to evolve
 	decimal    decimalScratch
 	scratch    []byte
 }
@@ -81,8 +82,7 @@ func (m metadataColumns) has(i int) bool {
 // Encode encodes a record. An error that is not [ErrEvolve] means that the record is bad.
 func (e *Encoder) Encode(in *Input, row *Row) error {
 	e.valuesOnly = e.options.FixedSchema
-	e.data = row.Data[:0]
-	e.slots = e.slots[:0]
+	e.begin(row)
 	slots := e.pushSlots(len(e.root.children))
 
 	if err := e.gatherValue(in, slots); err != nil {
@@ -123,8 +123,7 @@ func (e *Encoder) Encode(in *Input, row *Row) error {
 func (e *Encoder) EncodeKey(in *Input, row *Row) error {
 	// A key of a wider type still matches if its value fits the column.
 	e.valuesOnly = true
-	e.data = row.Data[:0]
-	e.slots = e.slots[:0]
+	e.begin(row)
 
 	err := e.putKey(in)
 	row.Data = e.data[:0]
@@ -178,6 +177,12 @@ func (e *Encoder) Fill(row *Row, old []byte) error {
 // PartitionValues returns the values of a [Row.Partition] by partition field id, for a manifest.
 func (e *Encoder) PartitionValues(partition string) map[int]any {
 	return e.partitioner.values(partition)
+}
+
+func (e *Encoder) begin(row *Row) {
+	e.data = row.Data[:0]
+	e.slots = e.slots[:0]
+	e.entries = e.entries[:0]
 }
 
 // gatherValue assigns the fields of a record's value to the top-level columns.

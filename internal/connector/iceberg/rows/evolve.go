@@ -2,11 +2,8 @@ package rows
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
-	"time"
 	"unicode/utf8"
 
 	ice "github.com/apache/iceberg-go"
@@ -53,22 +50,19 @@ func Evolve(schema *ice.Schema, lastColumnID int, inputs []Input, o Options) (*i
 	if err := ev.mergeRecord(&inputs[0]); err != nil {
 		return nil, err
 	}
-	if err := ev.finish(schema, max(lastColumnID, schema.HighestFieldID())); err != nil {
+	if err := ev.check(schema); err != nil {
 		return nil, err
 	}
+	number(root, new(max(lastColumnID, schema.HighestFieldID())))
 
-	evolved, err := ev.verified(schema, &inputs[0])
-	if err != nil {
+	// A bad record must not cost a pass over the others.
+	if _, err := ev.verified(schema, &inputs[0]); err != nil {
 		return nil, err
 	}
-
 	for i := range inputs[1:] {
 		refineRecord(root, &inputs[1+i])
 	}
-	if refined, err := ev.verified(schema, &inputs[0]); err == nil {
-		return refined, nil
-	}
-	return evolved, nil
+	return ev.verified(schema, &inputs[0])
 }
 
 // verified returns the current columns as a schema, if an encoder takes the record. So the encoder alone decides what
@@ -95,29 +89,32 @@ func (ev *evolution) mergeRecord(in *Input) error {
 	}
 
 	for _, f := range fields {
-		if ev.root.find(f.name) < 0 && isReserved(f.name) && (f.schema != nil || showsType(f.value)) {
+		if ev.root.find(f.name) < 0 && isReserved(f.name) && ev.hasType(ev.root, f) {
 			return errReserved(f.name)
 		}
 	}
 
 	// The metadata columns count as present, so that they stay required if they are.
-	for _, name := range []string{ColumnPartition, ColumnOffset, ColumnTimestamp} {
-		if i := ev.root.find(name); i >= 0 && findMetadata(ev.root).has(i) {
-			isNull := name == ColumnTimestamp && in.Timestamp.IsZero()
-			fields = append(fields, field{name: name, gap: !isNull})
+	metadata := findMetadata(ev.root)
+	for i, c := range ev.root.children {
+		if metadata.has(i) && (i != metadata.timestamp || !in.Timestamp.IsZero()) {
+			fields = append(fields, field{name: c.field.Name, gap: true})
 		}
 	}
 	if err := ev.mergeFields(ev.root, fields); err != nil {
 		return err
 	}
 
-	for i, name := range []string{ColumnPartition, ColumnOffset, ColumnTimestamp} {
-		if ev.root.find(name) < 0 {
-			k := []kind{kindInt, kindLong, kindTimestampTz}[i]
-			ev.root.add(&column{field: ice.NestedField{Name: name}, path: name, kind: k, nesting: 1})
-		}
-	}
+	ev.addMetadata(ColumnPartition, kindInt)
+	ev.addMetadata(ColumnOffset, kindLong)
+	ev.addMetadata(ColumnTimestamp, kindTimestampTz)
 	return nil
+}
+
+func (ev *evolution) addMetadata(name string, k kind) {
+	if ev.root.find(name) < 0 {
+		ev.root.add(&column{field: ice.NestedField{Name: name}, path: name, kind: k, nesting: 1})
+	}
 }
 
 // field is a field of a record, with its name.
@@ -187,7 +184,7 @@ func (ev *evolution) mergeFields(c *column, fields []field) error {
 	seen := map[*column]bool{}
 	for _, f := range fields {
 		i := c.find(f.name)
-		if i < 0 && f.schema == nil && !showsType(f.value) {
+		if i < 0 && !ev.hasType(c, f) {
 			continue
 		}
 		if i < 0 {
@@ -207,6 +204,11 @@ func (ev *evolution) mergeFields(c *column, fields []field) error {
 		child.field.Required = child.field.Required && seen[child]
 	}
 	return nil
+}
+
+// hasType reports whether anything says which type a new column of a struct would have.
+func (ev *evolution) hasType(c *column, f field) bool {
+	return f.schema != nil || showsType(f.value) || pinnedType(ev.options.Types, c.pathOf(f.name)) != ""
 }
 
 // addChild adds an optional column, which has no type yet unless the user gave it one.
@@ -363,120 +365,30 @@ func (c *column) promote() {
 	}
 }
 
-// infer gives a new column the type of a schema or, if there is none, of a value that shows it.
-func (ev *evolution) infer(c *column, s *connect.Schema, v any) error {
-	if s == nil && !showsType(v) {
-		return nil
-	}
-
-	t := values.TypeOf(v)
-	if s != nil {
-		t = s.Type
-	}
-	c.inferred = s == nil
-	_, isObject := v.(map[string]any)
-	_, isDecimal := v.(connect.Decimal)
-	_, isTime := v.(time.Time)
-
-	switch l := logicalOf(s); {
-	case l.kind == kindDecimal:
-		ev.inferDecimal(c, s)
-	case l.kind == kindTime:
-		c.kind = kindString // Spark cannot load a table that has a column of the type time
-	case l.kind != kindUnknown:
-		c.kind = l.kind
-	case s == nil && isDecimal:
-		c.setDecimal(maxDigits, min(max(v.(connect.Decimal).Scale, 0), maxDigits))
-	case s == nil && isTime:
-		c.kind = kindTimestampTz
-	case s == nil && isObject:
-		c.kind = kindStruct
-	case t == connect.TypeArray:
-		c.kind = kindList
-		return ev.addChild(c, field{name: "element", schema: elementSchema(s)})
-	case t == connect.TypeMap:
-		c.kind = kindMap
-		if err := ev.addChild(c, field{name: "key", schema: elementSchema(s)}); err != nil {
-			return err
-		}
-		return ev.addChild(c, field{name: "value", schema: elementSchema(s)})
-	default:
-		if c.kind = plainKind(t); c.kind == kindUnknown {
-			return c.errorf("the type %s is not one of Connect's", values.Describe(v))
-		}
-	}
-	return nil
-}
-
-// elementSchema stands for the elements of a list or a map while their column is added: it says only whether they have a schema.
-func elementSchema(s *connect.Schema) *connect.Schema {
-	if s == nil {
-		return nil
-	}
-	return &connect.Schema{}
-}
-
-func plainKind(t connect.Type) kind {
-	switch t {
-	case connect.TypeBoolean:
-		return kindBoolean
-	case connect.TypeInt8, connect.TypeInt16, connect.TypeInt32:
-		return kindInt
-	case connect.TypeInt64:
-		return kindLong
-	case connect.TypeFloat32:
-		return kindFloat
-	case connect.TypeFloat64:
-		return kindDouble
-	case connect.TypeString:
-		return kindString
-	case connect.TypeBytes:
-		return kindBinary
-	case connect.TypeStruct:
-		return kindStruct
-	}
-	return kindUnknown
-}
-
-func (ev *evolution) inferDecimal(c *column, s *connect.Schema) {
-	switch precision, scale := declaredDecimal(s); {
-	case s.Type == connect.TypeStruct:
-		c.setDecimal(maxDigits, min(max(ev.options.VariableScale, 0), maxDigits))
-	case exceedsIceberg(s):
-		c.kind = kindString
-	case precision == 0:
-		c.setDecimal(maxDigits, scale)
-	default:
-		c.setDecimal(precision, scale)
-	}
-}
-
-// finish checks what Java's library demands of a schema, and numbers the new columns.
-func (ev *evolution) finish(old *ice.Schema, lastID int) (err error) {
-	paths := map[string]*column{}
+// check checks what Java's library demands of a schema.
+func (ev *evolution) check(old *ice.Schema) (err error) {
+	byPath := map[string]*column{}
 	ev.root.walk(func(c *column) {
-		if other := paths[c.path]; other != nil && (c.field.ID == 0 || other.field.ID == 0) {
+		if other := byPath[c.path]; other != nil && (c.field.ID == 0 || other.field.ID == 0) {
 			err = c.errorf("a nested field and a field with a dot in its name would share this name; " +
 				"rename one with the transform ReplaceField")
 		}
-		paths[c.path] = c
+		byPath[c.path] = c
 
 		if c.kind == kindUnknown {
 			err = c.errorf("nothing shows its type; give it one in %s", KeyTypes)
 		}
-	})
-
-	for path, c := range paths {
-		for _, id := range old.IdentifierFieldIDs {
-			name, _ := old.FindColumnName(id)
-			if !c.field.Required && (name == path || strings.HasPrefix(name, path+".")) {
-				err = fmt.Errorf("field %q identifies the table's rows, and must not be null or missing", name)
-			}
+		if !c.field.Required && c.containsAny(old.IdentifierFieldIDs) {
+			err = c.errorf("it identifies the table's rows, and must not be null or missing")
 		}
-	}
-
-	number(ev.root, &lastID)
+	})
 	return err
+}
+
+// containsAny reports whether c or a column below it has one of these field ids.
+func (c *column) containsAny(ids []int) bool {
+	inChild := func(child *column) bool { return child.containsAny(ids) }
+	return slices.Contains(ids, c.field.ID) || slices.ContainsFunc(c.children, inChild)
 }
 
 // number numbers the fields of a struct before those inside them, as catalogs do when they create a table.
@@ -489,45 +401,5 @@ func number(c *column, lastID *int) {
 	}
 	for _, child := range c.children {
 		number(child, lastID)
-	}
-}
-
-func refineRecord(root *column, in *Input) {
-	if in.Schema != nil {
-		return
-	}
-
-	if hasFields(in.Value) {
-		refine(root, in.Value)
-	} else {
-		refine(root, map[string]any{ColumnValue: in.Value})
-	}
-}
-
-// refine changes new columns for JSON's integers if a value shows that they are only some of the field's numbers.
-func refine(c *column, v any) {
-	isOpen := c.inferred && c.kind == kindLong
-
-	switch v := v.(type) {
-	case float64:
-		if isOpen {
-			c.kind = kindDouble
-		}
-	case connect.Decimal:
-		if isOpen {
-			c.setDecimal(maxDigits, 0)
-		}
-	case []any:
-		if c.kind == kindList {
-			for _, element := range v {
-				refine(c.children[0], element)
-			}
-		}
-	case map[string]any:
-		for name, member := range v {
-			if i := c.find(name); i >= 0 && c.kind == kindStruct {
-				refine(c.children[i], member)
-			}
-		}
 	}
 }

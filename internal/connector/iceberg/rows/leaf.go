@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"math"
+	"math/big"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -66,12 +67,22 @@ func (e *Encoder) putBoolean(c *column, s *connect.Schema, v any, at levels) err
 func (e *Encoder) putString(c *column, s *connect.Schema, v any, at levels) error {
 	text, ok := v.(string)
 	if !ok {
+		var buffer [32]byte
+		if clock, ok := appendClock(buffer[:0], logicalOf(s), v); ok {
+			e.putBytes(c, clock, at)
+			return nil
+		}
+
 		var err error
 		if text, err = e.textOf(c, s, v); err != nil {
 			return err
 		}
 	}
 
+	return e.putText(c, text, at)
+}
+
+func (e *Encoder) putText(c *column, text string, at levels) error {
 	// One such string would make some readers refuse the whole file.
 	if !utf8.ValidString(text) {
 		return c.errorf("the text is not valid UTF-8; read it with ByteArrayConverter, or make the column binary in %s", KeyTypes)
@@ -82,13 +93,8 @@ func (e *Encoder) putString(c *column, s *connect.Schema, v any, at levels) erro
 
 // textOf returns the text of a value that is not a string, if text is its usual form or the user has asked for it.
 func (e *Encoder) textOf(c *column, s *connect.Schema, v any) (string, error) {
-	l := logicalOf(s)
 	switch {
-	case l.kind == kindTime:
-		if text, ok := clockText(l, v); ok {
-			return text, nil
-		}
-	case l.kind == kindDecimal && (c.pinned || exceedsIceberg(s)):
+	case logicalOf(s).kind == kindDecimal && (c.pinned || exceedsIceberg(s)):
 		if scale, ok := e.decimal.set(s, v); ok {
 			return connect.Decimal{Unscaled: &e.decimal.digits, Scale: scale}.String(), nil
 		}
@@ -146,11 +152,13 @@ func (e *Encoder) putFloat(c *column, s *connect.Schema, v any, at levels) error
 	case float32:
 		f = float64(v)
 	default:
-		n, ok := values.Int(v)
-		if !ok || logicalOf(s).kind != kindUnknown {
+		scale, ok := e.decimal.set(s, v)
+		if !ok || scale != 0 {
 			return errMismatch(c, s, v)
 		}
-		if f = float64(n); f >= 1<<63 || int64(f) != n {
+
+		var accuracy big.Accuracy
+		if f, accuracy = e.decimal.digits.Float64(); accuracy != big.Exact {
 			return c.errorf("a floating-point column would round the integer; %s", remedy)
 		}
 	}

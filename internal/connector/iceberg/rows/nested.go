@@ -3,6 +3,7 @@ package rows
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/storage/format"
@@ -21,6 +22,13 @@ type slot struct {
 	value   any
 	present bool // the record has the field, which may be null
 	gap     bool
+}
+
+// entry is an entry of a map. A Go map's key stays a string, because an interface would allocate for it.
+type entry struct {
+	name       string
+	key, value any
+	hasKey     bool // and no name
 }
 
 // skipped names the fields of a record whose values are not stored.
@@ -118,7 +126,8 @@ func (e *Encoder) putMap(c *column, s *connect.Schema, v any, at levels) error {
 	if values.TypeOf(v) != connect.TypeMap {
 		return errMismatch(c, s, v)
 	}
-	entries := values.Entries(v)
+	outer := len(e.entries)
+	entries := e.pushEntries(v)
 	if len(entries) == 0 {
 		e.putNulls(c, at)
 		return nil
@@ -126,19 +135,46 @@ func (e *Encoder) putMap(c *column, s *connect.Schema, v any, at levels) error {
 
 	keySchema, valueSchema := values.Children(s)
 	at.definition++
-	for _, entry := range entries {
-		if entry.Key == nil {
-			return c.errorf("Iceberg's maps cannot have null as a key; remove the entry")
-		}
-		if err := e.put(c.children[0], keySchema, entry.Key, at); err != nil {
+	for _, each := range entries {
+		if err := e.putMapKey(c.children[0], keySchema, each, at); err != nil {
 			return err
 		}
-		if err := e.put(c.children[1], valueSchema, entry.Value, at); err != nil {
+		if err := e.put(c.children[1], valueSchema, each.value, at); err != nil {
 			return err
 		}
 		at.repetition = c.depth + 1
 	}
+	e.entries = e.entries[:outer]
 	return nil
+}
+
+// pushEntries returns the entries of a map. It sorts those of a Go map, so that equal values give equal rows.
+func (e *Encoder) pushEntries(v any) []entry {
+	outer := len(e.entries)
+	switch v := v.(type) {
+	case connect.Map:
+		for _, each := range v {
+			e.entries = append(e.entries, entry{key: each.Key, value: each.Value, hasKey: true})
+		}
+	case map[string]any:
+		for name, value := range v {
+			e.entries = append(e.entries, entry{name: name, value: value})
+		}
+		slices.SortFunc(e.entries[outer:], func(a, b entry) int { return strings.Compare(a.name, b.name) })
+	}
+	return e.entries[outer:]
+}
+
+func (e *Encoder) putMapKey(c *column, s *connect.Schema, each entry, at levels) error {
+	switch {
+	case !each.hasKey && c.kind == kindString:
+		return e.putText(c, each.name, at)
+	case !each.hasKey:
+		return e.put(c, s, each.name, at)
+	case each.key == nil:
+		return c.errorf("Iceberg's maps cannot have null as a key; remove the entry")
+	}
+	return e.put(c, s, each.key, at)
 }
 
 // pushSlots returns empty slots. They stay valid when the stack grows, because they keep its old array.
@@ -237,7 +273,7 @@ func showsType(v any) bool {
 		}
 		return false
 	case connect.Map:
-		return slices.ContainsFunc(v, func(entry connect.MapEntry) bool { return showsType(entry.Value) })
+		return slices.ContainsFunc(v, func(each connect.MapEntry) bool { return showsType(each.Value) })
 	}
 	return true
 }

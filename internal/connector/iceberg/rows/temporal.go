@@ -1,8 +1,8 @@
 package rows
 
 import (
-	"fmt"
 	"math"
+	"strconv"
 	"strings"
 	"time"
 
@@ -154,24 +154,29 @@ func parseMicros(k kind, text string) (micros int64, ok bool) {
 	return 0, false
 }
 
-// clockText returns a time as HH:MM:SS with the digits of its fraction. MySQL's times may be negative or exceed a day.
-func clockText(l logical, v any) (text string, ok bool) {
+// appendClock appends a time of day as HH:MM:SS with the digits of its fraction, and reports false for other values.
+// MySQL's times may be negative or exceed a day.
+func appendClock(dst []byte, l logical, v any) (_ []byte, ok bool) {
 	n, ok := values.Int(v)
 	if t, isTime := v.(time.Time); isTime {
 		n, ok = t.UnixNano(), true
 		l.unit = time.Nanosecond
 	}
-	if !ok || l.unit == 0 {
-		return "", false
+	if !ok || l.kind != kindTime || l.unit == 0 {
+		return nil, false
 	}
 
-	sign, units := "", uint64(n)
+	units := uint64(n)
 	if n < 0 {
-		sign, units = "-", -units
+		dst = append(dst, '-')
+		units = -units
 	}
 	perSecond := uint64(time.Second / l.unit)
 	seconds, nanos := units/perSecond, units%perSecond*uint64(l.unit)
 
-	text = fmt.Sprintf("%s%02d:%02d:%02d.%09d", sign, seconds/3600, seconds/60%60, seconds%60, nanos)
-	return strings.TrimSuffix(strings.TrimRight(text, "0"), "."), true
+	if seconds < 10*3600 {
+		dst = append(dst, '0')
+	}
+	dst = strconv.AppendUint(dst, seconds/3600, 10)
+	return time.Unix(int64(seconds%3600), int64(nanos)).UTC().AppendFormat(dst, ":04:05.999999999"), true
 }
