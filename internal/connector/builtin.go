@@ -5,6 +5,7 @@ import (
 	"github.com/klamm/klamm/internal/connector/datagen"
 	"github.com/klamm/klamm/internal/connector/file"
 	"github.com/klamm/klamm/internal/connector/httpsink"
+	"github.com/klamm/klamm/internal/connector/iceberg"
 	"github.com/klamm/klamm/internal/connector/jdbc"
 	"github.com/klamm/klamm/internal/connector/logfile"
 	"github.com/klamm/klamm/internal/connector/mqtt"
@@ -43,5 +44,6 @@ func Builtin() []connect.Connector {
 		storage.S3(),
 		storage.HDFS(),
 		storage.HDFS3(),
+		iceberg.Sink{},
 	}
 }

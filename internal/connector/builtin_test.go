@@ -43,7 +43,8 @@ var samples = map[string]string{
 	"S3": "store.url=https://127.0.0.1:1 s3.bucket.name=bucket s3.region=us-east-1 " +
 		"aws.access.key.id=a aws.secret.access.key=s flush.size=1 " +
 		"format.class=io.confluent.connect.s3.format.json.JsonFormat",
-	"Hdfs": "hdfs.url=swebhdfs://127.0.0.1:1 klamm.hdfs.user=me flush.size=1",
+	"Iceberg": "iceberg.catalog.type=rest iceberg.catalog.uri=https://127.0.0.1:1",
+	"Hdfs":    "hdfs.url=swebhdfs://127.0.0.1:1 klamm.hdfs.user=me flush.size=1",
 }
 
 // mayNameFile finds the keys that could name a local file, by their names or their descriptions.

@@ -33,4 +33,5 @@
 //   - rabbitmq: the source and the sink for RabbitMQ (source.go, sink.go)
 //   - storage: the sinks for S3 and HDFS: files that are staged, committed and then published; format writes them
 //     (sink.go, committer.go)
+//   - iceberg: the sink that keeps topics as Iceberg tables, with their catalog and maintenance (task.go, commit.go)
 package connector
