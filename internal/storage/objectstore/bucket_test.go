@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"maps"
 	"net/http"
@@ -65,8 +66,11 @@ func (f *fakeS3) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 
 	key := strings.TrimPrefix(q.URL.Path, "/klamm/")
 	data, exists := f.objects[key]
-	w.Header().Set("ETag", `"tag"`)
+	w.Header().Set("ETag", fmt.Sprintf(`"%d"`, generationOf(data)))
+	w.Header().Set("X-Goog-Generation", fmt.Sprint(generationOf(data)+1))
 	switch {
+	case q.Method == http.MethodPut && !conditionHolds(w.Header(), q.Header, exists):
+		refuse(w, http.StatusPreconditionFailed, "PreconditionFailed")
 	case q.Method == http.MethodPut:
 		f.put(w, q, key)
 	case q.Method == http.MethodDelete:
@@ -79,6 +83,21 @@ func (f *fakeS3) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	default:
 		refuse(w, http.StatusNotFound, "NoSuchKey")
 	}
+}
+
+func generationOf(data []byte) int64 { return int64(crc32.ChecksumIEEE(data)) }
+
+// conditionHolds checks a write against an object's headers. Google's store, which takes tokens, knows only generations.
+func conditionHolds(object, request http.Header, exists bool) bool {
+	if strings.HasPrefix(request.Get("Authorization"), "Bearer ") {
+		want := request.Get("X-Goog-If-Generation-Match")
+		return want == "" || want == "0" && !exists || exists && want == object.Get("X-Goog-Generation")
+	}
+
+	if want := request.Get("If-Match"); want != "" {
+		return exists && want == object.Get("ETag")
+	}
+	return request.Get("If-None-Match") != "*" || !exists
 }
 
 func (f *fakeS3) put(w http.ResponseWriter, q *http.Request, key string) {

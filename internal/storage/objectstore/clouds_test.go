@@ -228,7 +228,8 @@ type fakeContainer map[string][]byte
 func (f fakeContainer) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	key := strings.TrimPrefix(q.URL.Path, "/klamm/")
 	data, exists := f[key]
-	w.Header().Set("ETag", `"tag"`)
+	etag := fmt.Sprintf(`"%x"`, md5.Sum(data))
+	w.Header().Set("ETag", etag)
 
 	var first, last int
 	_, err := fmt.Sscanf(q.Header.Get("X-Ms-Range"), "bytes=%d-%d", &first, &last)
@@ -236,6 +237,10 @@ func (f fakeContainer) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	switch {
 	case q.FormValue("comp") == "list":
 		f.list(w, q.FormValue("prefix"), q.FormValue("marker"))
+	case q.Header.Get("If-None-Match") == "*" && exists:
+		answer(http.StatusConflict, "BlobAlreadyExists")(w)
+	case q.Header.Get("If-Match") != "" && (!exists || q.Header.Get("If-Match") != etag):
+		answer(http.StatusPreconditionFailed, "ConditionNotMet")(w)
 	case q.Method == http.MethodPut:
 		f.put(w, q, key)
 	case !exists:
