@@ -71,6 +71,12 @@ func (c *cloud) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 		return
 	}
 
+	// Google's library asks for this before each token. Counted, it would take every turn that is not throttled.
+	if strings.HasPrefix(q.URL.Path, "/computeMetadata/") {
+		http.NotFound(w, q)
+		return
+	}
+
 	c.requests++
 	token, isToken := strings.CutPrefix(q.Header.Get("Authorization"), "Bearer ")
 	number, err := strconv.Atoi(token)

@@ -91,7 +91,7 @@ func (c *inWarehouse) check(ctx context.Context, name connect.TableName) error {
 		return nil
 	}
 	if err != nil {
-		return err
+		return fmt.Errorf("test a conditional write: %w", err)
 	}
 
 	// Some stores ignore the condition only for a missing file, which does no harm.

@@ -81,7 +81,7 @@ func restKeys() []connect.Key {
 	const low, secret = connect.Low, connect.KeyPassword
 
 	return prefixed([]connect.Key{
-		{Name: keyURI, Importance: connect.High, Validate: checkURL, Doc: "The URL of a REST catalog, without /v1."},
+		{Name: keyURI, Importance: connect.High, Doc: "The URL of a REST catalog, without /v1."},
 		{Name: keyPrefix, Importance: low, Doc: "What follows /v1 in the catalog's paths, unless the catalog says so itself."},
 		{Name: keyHeader + "*", Type: secret, Importance: low, Doc: "An HTTP header for each request to the catalog."},
 		{Name: keyAuthType, Values: []string{authNone, authBasic, authOAuth, authSigV4},
@@ -89,7 +89,7 @@ func restKeys() []connect.Key {
 
 		{Name: keyToken, Type: secret, Doc: "A bearer token for the catalog."},
 		{Name: keyCredential, Type: secret, Doc: "CLIENT_ID:SECRET, which is exchanged for OAuth2 tokens."},
-		{Name: keyTokenURI, Validate: checkURL, Doc: "The URL that issues tokens. If not set, it is the catalog's /v1/oauth/tokens."},
+		{Name: keyTokenURI, Doc: "The URL that issues tokens. If not set, it is the catalog's /v1/oauth/tokens."},
 		{Name: keyScope, Importance: low, Doc: "The scope of tokens. If not set, it is catalog."},
 		{Name: keyAudience, Importance: low, Doc: "The audience of tokens."},
 		{Name: keyResource, Importance: low, Doc: "The resource of tokens."},
@@ -174,6 +174,13 @@ func validateREST(config connect.Config) error {
 	properties := config.Prefixed(warehouse.Prefix)
 	if properties[keyURI] == "" {
 		return keyError(keyURI, "a REST catalog needs it")
+	}
+
+	// The check of a single key would quote the URL, with any password in it.
+	for _, key := range []string{keyURI, keyTokenURI} {
+		if err := checkURL(properties[key]); err != nil && properties[key] != "" {
+			return keyError(key, err.Error())
+		}
 	}
 
 	for name, value := range config.Prefixed(warehouse.Prefix + keyHeader) {

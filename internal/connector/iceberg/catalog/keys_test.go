@@ -57,6 +57,8 @@ func TestAKeyThatWouldBeIgnoredOrIsWrongIsRefused(t *testing.T) {
 		rest + "rest.auth.type=oauth2":       "credential",
 		rest + "header.a:b=c":                "header.a:b",
 
+		"type=rest uri=https://me:" + secret + "@catalog":                 "uri",
+		inS3 + "s3.endpoint=https://me:" + secret + "@store":              "s3.endpoint",
 		rest + "s3.remote-signing-enabled=true":                           "s3.remote-signing-enabled",
 		rest + "rest.sigv4-enabled=true token=" + secret:                  "token",
 		rest + "klamm.ssl.truststore.certificates=x":                      "klamm.ssl.truststore.certificates",

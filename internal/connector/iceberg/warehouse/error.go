@@ -38,6 +38,9 @@ var ownKeys = strings.NewReplacer(
 	objectstore.KeyGoogleEndpoint, Prefix+keyGoogleEndpoint,
 	objectstore.KeyGooglePath, "GOOGLE_APPLICATION_CREDENTIALS",
 	objectstore.KeyGoogleJSON, Prefix+keyGoogleToken,
+
+	// Without the right to list, S3 refuses to say that a new table's files do not exist.
+	"s3:GetObject for", "s3:GetObject and s3:ListBucket for",
 )
 
 // renewedError is a refusal of credentials that have since been renewed.

@@ -51,7 +51,7 @@ func Keys() []connect.Key {
 		{Name: "io-impl", Type: connect.KeyClass, Importance: low, Validate: checkFileIO,
 			Doc: "Not needed, because a location shows its kind of store."},
 
-		{Name: keyEndpoint, Validate: checkEndpoint, Doc: "The URL of a store other than AWS that speaks S3."},
+		{Name: keyEndpoint, Doc: "The URL of a store other than AWS that speaks S3."},
 		{Name: keyRegion, Validate: s3.CheckHostPart, Doc: "The bucket's region. If not set, it is AWS_REGION or us-east-1."},
 		{Name: keyAccessKey, Doc: "The access key. Without it, the worker's environment, its AWS credentials and its role are tried."},
 		{Name: keySecretKey, Type: secret, Doc: "The secret key."},
@@ -81,7 +81,7 @@ func Keys() []connect.Key {
 
 		{Name: keyGoogleToken, Type: secret, Importance: low,
 			Doc: "An access token for Google Cloud Storage. Without it, the worker's default credentials are used."},
-		{Name: keyGoogleEndpoint, Importance: low, Validate: checkEndpoint,
+		{Name: keyGoogleEndpoint, Importance: low,
 			Doc: "The URL of Google's store, unless it is https://storage.googleapis.com."},
 	}
 
@@ -115,6 +115,14 @@ func Validate(config connect.Config) error {
 	need(keyAzureAccount, keyAzureKey)
 	need(keyAzureKey, keyAzureAccount)
 
+	// The check of a single key would quote the URL, with any password in it.
+	for _, key := range []string{Prefix + keyEndpoint, Prefix + keyGoogleEndpoint} {
+		if _, ok := aws.ParseEndpoint(config.String(key)); !ok && config.String(key) != "" {
+			reason := "expected http://HOST:PORT or https://HOST:PORT, and nothing else"
+			problems = append(problems, &connect.KeyError{Key: key, Reason: reason})
+		}
+	}
+
 	if config.String(Prefix+keyEncryptionKey) != "" && !strings.HasSuffix(config.String(Prefix+keyEncryption), "kms") {
 		reason := "it needs " + Prefix + keyEncryption + "=kms"
 		problems = append(problems, &connect.KeyError{Key: Prefix + keyEncryptionKey, Reason: reason})
@@ -133,13 +141,6 @@ func UsesTLS(config connect.Config) bool {
 		return !strings.HasPrefix(strings.ToLower(config.String(Prefix+keyGoogleEndpoint)), "http:")
 	}
 	return a.kind == onAzure
-}
-
-func checkEndpoint(value string) error {
-	if _, ok := aws.ParseEndpoint(value); !ok {
-		return errors.New("expected http://HOST:PORT or https://HOST:PORT, and nothing else")
-	}
-	return nil
 }
 
 func checkStorageClass(class string) error {
