@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/table"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
@@ -99,8 +100,13 @@ func (r *run) run(c *cobra.Command) error {
 			return err
 		}
 	}
-	if len(files.Connectors) > 0 || r.prune && files.Has[manifest.Connectors] {
+	if len(files.Connectors)+len(files.Tables) > 0 || r.prune && (files.Has[manifest.Connectors] || files.Has[manifest.Tables]) {
 		if r.cluster.Worker, err = newWorker(a, c); err != nil {
+			return err
+		}
+	}
+	if len(files.Tables) > 0 {
+		if r.cluster.Tables, err = table.Planner(a, c); err != nil {
 			return err
 		}
 	}
@@ -153,7 +159,7 @@ func (r *run) carryOut(ctx context.Context, plan *converge.Plan) error {
 
 // watchConnectors says which new connectors do not work. The exit code stays, because the cluster matches the files.
 func (r *run) watchConnectors(ctx context.Context, changes []*converge.Change) {
-	warnings, notes := converge.WatchNewConnectors(ctx, r.cluster, r.files, changes)
+	warnings, notes := converge.WatchNewConnectors(ctx, r.cluster, changes)
 	r.app.Warn(warnings...)
 	for _, note := range notes {
 		r.app.Say("note: %s", text.Visible(note))

@@ -18,7 +18,7 @@ import (
 func Export(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "export", Short: "Print a cluster's topics, users, schemas and more as a file for klamm apply",
-		Long: `Print topics, queues, teams, users, ACLs, quotas, schemas and connectors as YAML for klamm apply.
+		Long: `Print topics, queues, teams, users, ACLs, quotas, schemas, connectors and tables as YAML for klamm apply.
 Secrets appear as [hidden]. If a part cannot be read, the file says so, and the exit code is 7.`,
 		Example: "  klamm cluster export > cluster.yaml\n  klamm cluster export --only topics,queues --prefix shop.",
 		Args:    app.Exactly(),

@@ -16,7 +16,6 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/data/registryclient"
-	"github.com/klamm/klamm/internal/service/connectclient"
 	"github.com/klamm/klamm/internal/service/sqlclient"
 	"github.com/klamm/klamm/internal/service/tables"
 )
@@ -53,22 +52,19 @@ A compacted topic, a view and a captured database table give one row for each ke
 		if err != nil {
 			return app.Misuse(c, err)
 		}
-		w, err := newWorker(a, c)
+		planner, err := Planner(a, c)
 		if err != nil {
 			return err
 		}
 
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			planner, err := Planner(a, c, cl, w)
-			if err != nil {
-				return err
-			}
+			planner.Cluster = cl
 			plan, err := planner.Plan(ctx, d)
 			if err != nil {
 				return err
 			}
 
-			mask, err := w.Mask(ctx, tables.Class)
+			mask, err := planner.Worker.Mask(ctx, tables.Class)
 			if err == nil && !*dry {
 				err = planner.Create(ctx, plan)
 			}
@@ -81,9 +77,12 @@ A compacted topic, a view and a captured database table give one row for each ke
 	return c
 }
 
-// Planner returns a planner with the registry and the SQL server of the command's cluster, as far as they are known.
-func Planner(a *app.App, c *cobra.Command, cl *client.Client, w *connectclient.Client) (tables.Planner, error) {
-	p := tables.Planner{Cluster: cl, Worker: w}
+// Planner returns a planner with the registry and the SQL server of the command's cluster, as far as they are known. The caller
+// sets its Cluster.
+func Planner(a *app.App, c *cobra.Command) (p tables.Planner, err error) {
+	if p.Worker, err = newWorker(a, c); err != nil {
+		return p, err
+	}
 	known, err := a.Environment()
 	if err != nil {
 		return p, err

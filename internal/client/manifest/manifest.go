@@ -34,11 +34,12 @@ const (
 	Quotas     Section = "quotas"
 	Schemas    Section = "schemas"
 	Connectors Section = "connectors"
+	Tables     Section = "tables"
 )
 
 // Sections returns all sections, in the order of an export.
 func Sections() []Section {
-	return []Section{Defaults, Teams, Users, Topics, Queues, Groups, ACLs, Quotas, Schemas, Connectors}
+	return []Section{Defaults, Teams, Users, Topics, Queues, Groups, ACLs, Quotas, Schemas, Connectors, Tables}
 }
 
 // Manifest is what some files declare together. The maps are by name.
@@ -57,6 +58,8 @@ type Manifest struct {
 	Quotas     map[string]reconcile.Quota
 	Schemas    map[string]subjects.Declared
 	Connectors map[string]Connector
+	// Tables are by NAMESPACE.TABLE.
+	Tables map[string]Table
 
 	// Has says which sections the files have, even if they are empty.
 	Has map[Section]bool
@@ -87,6 +90,7 @@ func New() *Manifest {
 		Quotas:     map[string]reconcile.Quota{},
 		Schemas:    map[string]subjects.Declared{},
 		Connectors: map[string]Connector{},
+		Tables:     map[string]Table{},
 		Has:        map[Section]bool{},
 		places:     map[address]Place{},
 	}

@@ -38,6 +38,7 @@ func (l *loader) document(n node) {
 		Groups:     l.group,
 		Schemas:    l.subject,
 		Connectors: l.connector,
+		Tables:     l.table,
 	}
 	listed := map[Section]func(node){Defaults: l.defaults, ACLs: l.rule, Quotas: l.quota}
 
@@ -77,6 +78,8 @@ func (l *loader) defaults(n node) {
 
 // config reads the configuration of an object.
 func (l *loader) config(section Section, name string, n node) reconcile.Values {
+	isForBrokers := section != Connectors && section != Tables
+
 	values := reconcile.Values{}
 	for _, entry := range n.entries() {
 		l.places[address{section, name, entry.key}] = entry.place
@@ -84,18 +87,18 @@ func (l *loader) config(section Section, name string, n node) reconcile.Values {
 		var value string
 		if entry.is(yaml.SequenceNode) && len(entry.items()) != 1 {
 			value = strings.Join(client.Map(entry.items(), node.text), ",")
-		} else if entry.is(yaml.SequenceNode) && section != Connectors {
+		} else if entry.is(yaml.SequenceNode) && isForBrokers {
 			value = entry.items()[0].text()
 		} else {
 			value = entry.text()
 		}
 
-		if section != Connectors && !entry.isEmpty() {
+		if isForBrokers && !entry.isEmpty() {
 			var err error
 			value, err = brokerValue(entry.key, value)
 			entry.check(err)
 		}
-		if section != Connectors && copying.Cluster.Drops(entry.key) {
+		if isForBrokers && copying.Cluster.Drops(entry.key) {
 			entry.warn("%s is skipped, because mirrors, moves or restores set it", entry.key)
 			continue
 		}
@@ -267,10 +270,15 @@ func (l *loader) addConnector(name string, c Connector) {
 	}
 	delete(c.Config, "name")
 
+	l.Connectors[name] = l.withSecrets(Connectors, name, c)
+}
+
+// withSecrets resolves the secrets in the configuration of a connector or a table.
+func (l *loader) withSecrets(section Section, name string, c Connector) Connector {
 	for _, key := range c.Config.Keys() {
-		value, secrets := l.connectorValue(at(key), name, c.Config[key])
+		value, secrets := l.connectorValue(node{loader: l, key: key, place: l.Place(section, name, key)}, name, c.Config[key])
 		c.Config[key] = value
 		c.Secrets = append(c.Secrets, secrets...)
 	}
-	l.Connectors[name] = c
+	return c
 }

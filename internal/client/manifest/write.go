@@ -39,6 +39,7 @@ func (m *Manifest) Write(w io.Writer) error {
 	top.add(string(Quotas), quotasNode(m.Quotas))
 	top.add(string(Schemas), byName(m.Schemas, subjectNode))
 	top.add(string(Connectors), byName(m.Connectors, connectorNode))
+	top.add(string(Tables), byName(m.Tables, tableNode))
 
 	encoder := yaml.NewEncoder(w)
 	encoder.SetIndent(2)

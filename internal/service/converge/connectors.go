@@ -17,12 +17,17 @@ import (
 	"github.com/klamm/klamm/internal/service/connect/store"
 	"github.com/klamm/klamm/internal/service/connectclient"
 	"github.com/klamm/klamm/internal/service/secrets"
+	"github.com/klamm/klamm/internal/service/tables"
 )
 
 // connector is a declared connector, with what the worker has of it.
 type connector struct {
 	manifest.Connector
-	name   string
+	name string
+	// section and declared say where the files have it. A table's connector has another name than the table.
+	section  manifest.Section
+	declared string
+
 	worker *connectclient.Client
 	mask   spec.Mask
 	// stored is nil for a new connector. It has the secrets only if the worker is Java's.
@@ -30,7 +35,7 @@ type connector struct {
 }
 
 func (p *planner) planConnectors(ctx context.Context) error {
-	if len(p.files.Connectors) == 0 {
+	if len(p.files.Connectors)+len(p.files.Tables) == 0 {
 		return nil
 	}
 
@@ -43,16 +48,25 @@ func (p *planner) planConnectors(ctx context.Context) error {
 		existing[c.Status.Name] = c
 	}
 
+	var all []*connector
 	for _, name := range sortedKeys(p.files.Connectors) {
-		c := &connector{Connector: p.files.Connectors[name], name: name, worker: p.Worker}
+		all = append(all, &connector{Connector: p.files.Connectors[name], name: name, section: manifest.Connectors, declared: name})
+	}
+	ofTables, err := p.connectorsOfTables(ctx, existing)
+	if err != nil {
+		return err
+	}
+
+	for _, c := range append(all, ofTables...) {
+		c.worker = p.Worker
 		c.Config = merged(c.Config)
-		c.stored = existing[name].Info.Config
+		c.stored = existing[c.name].Info.Config
 		delete(c.stored, "name")
 
 		if c.mask, err = p.Worker.Mask(ctx, c.Config[connectclient.KeyClass]); err != nil {
 			return err
 		}
-		p.planConnector(ctx, c, existing[name])
+		p.planConnector(ctx, c, existing[c.name])
 	}
 	return nil
 }
@@ -60,15 +74,18 @@ func (p *planner) planConnectors(ctx context.Context) error {
 func (p *planner) planConnector(ctx context.Context, c *connector, old connectclient.Connector) {
 	for _, key := range c.mask.Restore(c.Config, c.stored) {
 		if !p.CompareOnly {
-			p.refuse(p.files.Place(manifest.Connectors, c.name, key), "connector %s needs the secret in %s; write a "+
-				"reference to a config provider, or add --secrets DIR for the file DIR/%[1]s/%[2]s", c.name, key)
+			p.refuse(p.files.Place(c.section, c.declared, key), "%s %s needs the secret in %s; write a reference to a "+
+				"config provider, or add --secrets DIR for the file DIR/%[2]s/%[3]s", c.kind(), c.declared, key)
 		}
 	}
 
-	change := &Change{Action: Update, Kind: "connector", Name: c.name}
+	change := &Change{Action: Update, Kind: c.kind(), Name: c.declared, connector: c}
 	if c.stored == nil {
 		change.Action = Create
 		change.Details = []string{connectclient.KeyClass + ": " + c.Config[connectclient.KeyClass]}
+		if c.section == manifest.Tables {
+			change.Details = describeNewTable(c.Config)
+		}
 		p.validateConnector(ctx, c)
 		p.add(change, c.create)
 		return
@@ -149,27 +166,33 @@ func (p *planner) validateConnector(ctx context.Context, c *connector) {
 	}
 
 	for _, warning := range warnings {
-		p.warn("%s: connector %s: %s", p.files.Place(manifest.Connectors, c.name, ""), c.name, c.scrub(warning))
+		p.warn("%s: %s %s: %s", p.files.Place(c.section, c.declared, ""), c.kind(), c.declared, c.scrub(warning))
 	}
 
 	for _, problem := range problems {
 		if !strings.Contains(c.Config[problem.Key], spec.Hidden) { // the worker has checked the stored one
-			at := p.files.Place(manifest.Connectors, c.name, problem.Key)
-			p.refuse(at, "connector %s: %s", c.name, c.scrub(problem.Message))
+			at := p.files.Place(c.section, c.declared, problem.Key)
+			p.refuse(at, "%s %s: %s", c.kind(), c.declared, c.scrub(problem.Message))
 		}
 	}
 }
 
+// pruneConnectors leaves the connectors of tables to pruneTables.
 func (p *planner) pruneConnectors(ctx context.Context) error {
-	names, err := p.Worker.Names(ctx)
-	for _, name := range slices.Sorted(slices.Values(names)) {
-		if p.isPruned(manifest.Connectors, name) {
+	listed, err := p.Worker.List(ctx)
+	for _, c := range listed {
+		name := c.Status.Name
+		if _, isTable := tables.DraftOf(c.Info.Config); !isTable && p.isPruned(manifest.Connectors, name) {
 			change := deletion("connector", name, "its configuration; its offsets stay")
+			change.connector = &connector{name: name}
 			p.add(change, func(ctx context.Context) error { return p.Worker.Delete(ctx, name) })
 		}
 	}
 	return err
 }
+
+// kind returns what a plan calls the connector.
+func (c *connector) kind() string { return strings.TrimSuffix(string(c.section), "s") }
 
 func (c *connector) values() spec.Values {
 	values := spec.Values{"name": &c.name}

@@ -31,6 +31,7 @@ import (
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/team"
 	"github.com/klamm/klamm/internal/service/connectclient"
+	"github.com/klamm/klamm/internal/service/tables"
 )
 
 // exporter is one call of Export.
@@ -71,7 +72,7 @@ func Export(ctx context.Context, c Cluster, sections []manifest.Section, prefixe
 		{e.wants(manifest.Topics, manifest.Queues, manifest.Groups), e.topicsAndGroups},
 		{e.wants(manifest.Queues), e.schedules},
 		{e.wants(manifest.Schemas), e.schemas},
-		{e.wants(manifest.Connectors), e.connectors},
+		{e.wants(manifest.Connectors, manifest.Tables), e.connectors},
 	} {
 		if part.isWanted {
 			e.lacks(part.export(ctx))
@@ -338,7 +339,11 @@ func (e *exporter) connectors(ctx context.Context) error {
 
 	listed, err := e.Worker.List(ctx)
 	for _, c := range listed {
-		if !e.prefixes.match(c.Status.Name) {
+		section, name := manifest.Connectors, c.Status.Name
+		if draft, isTable := tables.DraftOf(c.Info.Config); isTable {
+			section, name = manifest.Tables, draft.Name
+		}
+		if !e.wants(section) || !e.prefixes.match(name) {
 			continue
 		}
 
@@ -347,8 +352,14 @@ func (e *exporter) connectors(ctx context.Context) error {
 			return err
 		}
 		config := mask.Redact(c.Info.Config)
+		state := stateOf(c.Status.Connector.State)
+		if section == manifest.Tables {
+			e.out.Tables[name] = exportTable(config, state)
+			continue
+		}
+
 		delete(config, "name")
-		e.out.Connectors[c.Status.Name] = manifest.Connector{State: stateOf(c.Status.Connector.State), Config: config}
+		e.out.Connectors[name] = manifest.Connector{State: state, Config: config}
 	}
 	return err
 }

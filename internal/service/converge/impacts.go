@@ -17,8 +17,8 @@ func (p *planner) findJobs(ctx context.Context) *impact.Jobs {
 
 	p.jobs = impact.FindJobs(ctx, p.Client, p.SQLServer)
 	for _, c := range p.Changes {
-		if c.Kind == "connector" && c.Action == Delete {
-			p.jobs.Forget(reports.Connector, c.Name)
+		if c.connector != nil && c.Action == Delete {
+			p.jobs.Forget(reports.Connector, c.connector.name)
 		}
 	}
 	return p.jobs

@@ -30,7 +30,8 @@ const (
 
 // trial follows a new connector, because many fail only at their first record.
 type trial struct {
-	name string
+	name     string
+	declared manifest.Connector
 	// works looks for evidence that the connector gets its records through, or has none.
 	works func(context.Context) bool
 
@@ -43,13 +44,12 @@ type trial struct {
 // WatchNewConnectors follows the connectors that Apply has created and started, until each has failed, has copied records, or has
 // nothing to copy. It returns a warning for each one that has failed, retries or has not started, and a note for each one whose
 // outcome is still unknown after some seconds.
-func WatchNewConnectors(ctx context.Context, c Cluster, files *manifest.Manifest, changes []*Change) (warnings, notes []string) {
+func WatchNewConnectors(ctx context.Context, c Cluster, changes []*Change) (warnings, notes []string) {
 	var trials []*trial
 	for _, change := range changes {
-		declared := files.Connectors[change.Name]
-		isStarted := declared.State == "" || declared.State == manifest.Running
-		if change.Kind == "connector" && change.Action == Create && change.Done && isStarted {
-			trials = append(trials, &trial{name: change.Name, works: evidenceFor(c, change.Name, declared)})
+		made := change.connector
+		if made != nil && change.Action == Create && change.Done && (made.State == "" || made.State == manifest.Running) {
+			trials = append(trials, &trial{name: made.name, declared: made.Connector, works: evidenceFor(c, made.name, made.Connector)})
 		}
 	}
 
@@ -74,7 +74,7 @@ func WatchNewConnectors(ctx context.Context, c Cluster, files *manifest.Manifest
 				t.name, outcome, humanize.Quote(t.name))
 		}
 
-		if problem := t.problem(scrubberOf(ctx, c, files.Connectors[t.name])); problem != "" {
+		if problem := t.problem(scrubberOf(ctx, c, t.declared)); problem != "" {
 			warnings = append(warnings, sentence(problem))
 		} else if !t.proven {
 			notes = append(notes, sentence("it has not been seen to copy a record, so it may still fail"))

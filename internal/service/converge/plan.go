@@ -21,6 +21,7 @@ import (
 	"github.com/klamm/klamm/internal/client/users"
 	"github.com/klamm/klamm/internal/foundation/backoff"
 	"github.com/klamm/klamm/internal/service/connectclient"
+	"github.com/klamm/klamm/internal/service/tables"
 )
 
 // Cluster is a cluster with its services.
@@ -31,6 +32,8 @@ type Cluster struct {
 	Worker   *connectclient.Client
 	// SQLServer is the URL at which a team finds out about its views, or "".
 	SQLServer string
+	// Tables completes the tables of a manifest. Its Cluster and Worker need not be set.
+	Tables tables.Planner
 }
 
 // Options say what a plan includes.
@@ -63,7 +66,8 @@ type Change struct {
 	Confirm string `json:"confirm"`
 	Done    bool   `json:"done"`
 
-	steps int // that have yet to run
+	steps     int        // that have yet to run
+	connector *connector // of a connector or a table, and otherwise nil
 }
 
 // Plan is the difference between a manifest and a cluster.

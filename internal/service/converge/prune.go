@@ -44,6 +44,7 @@ func (p *planner) planPruning(ctx context.Context) error {
 		section manifest.Section
 		plan    func(context.Context) error
 	}{
+		{manifest.Tables, p.pruneTables},
 		{manifest.Connectors, p.pruneConnectors},
 		{manifest.Queues, p.pruneQueues},
 		{manifest.Groups, p.pruneGroups},

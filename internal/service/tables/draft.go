@@ -3,6 +3,7 @@ package tables
 import (
 	"cmp"
 	"maps"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -65,6 +66,32 @@ type Draft struct {
 // ConnectorOf returns the name of the connector that is created for a table.
 func ConnectorOf(table string) string { return "table-" + table }
 
+// DraftOf returns a draft that gives a connector's configuration, and reports whether that is one of a table that a draft can
+// have made. A connector with another name or with several topics is not.
+func DraftOf(config map[string]string) (d Draft, ok bool) {
+	d = Draft{Topic: config[keyTopics], Name: config[keyTables]}
+	isOwn := config[connectclient.KeyClass] == Class && config["name"] == ConnectorOf(d.Name) && strings.Contains(d.Name, ".")
+	if !isOwn || spec.CheckTopic(d.Topic) != nil {
+		return Draft{}, false
+	}
+
+	d.PartitionBy = config[keyPartitionBy]
+	d.Mode = map[string]Mode{"true": Upsert, "false": Append}[config[keyUpsert]]
+
+	// Only under Config can a hidden password be restored.
+	if warehouse := config[spec.KeyCatalogWarehouse]; !strings.Contains(warehouse, spec.Hidden) {
+		d.Warehouse = warehouse
+	}
+	if uri := config[spec.KeyCatalogURI]; config[spec.KeyCatalogType] == "rest" && !strings.Contains(uri, spec.Hidden) {
+		d.Catalog = uri
+	}
+
+	implied := d.settings()
+	d.Config = maps.Clone(config)
+	maps.DeleteFunc(d.Config, func(key, _ string) bool { return implied[key] != "" })
+	return d, true
+}
+
 // FullName returns the table's name with its namespace. By default, the name is the topic's, in a form that all engines take.
 func (d Draft) FullName() string {
 	name := cmp.Or(d.Name, strings.NewReplacer(".", "_", "-", "_", " ", "_").Replace(strings.ToLower(d.Topic)))
@@ -83,6 +110,8 @@ func (d Draft) Check() error {
 		return failure.Invalid("the mode %q is neither %s nor %s", d.Mode, Append, Upsert)
 	case d.Mode == Append && len(d.Key) > 0:
 		return failure.Invalid("a table that appends has no key; leave out one of the two")
+	case d.Catalog == "" && d.Warehouse != "" && !strings.Contains(d.Warehouse, ":/") && !filepath.IsAbs(d.Warehouse):
+		return failure.Invalid("the warehouse %q is neither a URL such as s3://lake/tables nor an absolute path", d.Warehouse)
 	case d.Interval != 0 && d.Interval < time.Millisecond:
 		return failure.Invalid("the interval must be at least 1ms")
 	}
@@ -101,6 +130,10 @@ func (d Draft) Check() error {
 	}
 
 	return d.Format.check()
+}
+
+func (d Draft) namesCatalog() bool {
+	return cmp.Or(d.Warehouse, d.Catalog, d.Config[spec.KeyCatalogWarehouse], d.Config[spec.KeyCatalogURI]) != ""
 }
 
 // settings returns the keys of the connector that follow from the draft, without those of Config.

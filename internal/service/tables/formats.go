@@ -61,6 +61,16 @@ func (f Format) check() error {
 
 func (f Format) needsRegistry() bool { return f == Avro || f == Protobuf || f == JSONSchema }
 
+// isIn reports whether a connector reads its values in the format.
+func (f Format) isIn(config map[string]string) bool {
+	for key, value := range f.converter(valueConverter) {
+		if config[key] != value {
+			return false
+		}
+	}
+	return true
+}
+
 // converter returns the keys of a connector that read the format. key is key.converter or value.converter.
 func (f Format) converter(key string) map[string]string {
 	switch f {
@@ -92,7 +102,7 @@ func (p Planner) chooseFormats(ctx context.Context, d Draft, s source) (key, val
 
 	key, value = s.key, cmp.Or(d.Format, s.value)
 	found := &sample{planner: p, topic: s.topic}
-	if key == "" || value == "" {
+	if !s.isComing && (key == "" || value == "") {
 		if err := found.read(ctx); err != nil {
 			return "", "", err
 		}
@@ -282,6 +292,9 @@ func (s *sample) formatOf(ctx context.Context, header schema.Header, part schema
 
 // registered returns the format of the topic's subject, or "" if there is none.
 func (s *sample) registered(ctx context.Context, part schema.Part) (Format, error) {
+	if coming, ok := s.planner.ComingSchemas[s.topic+"-"+string(part)]; ok {
+		return formatOfType(coming), nil
+	}
 	if s.planner.Registry == nil {
 		return "", nil
 	}

@@ -1,7 +1,6 @@
 package tables
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"net/url"
@@ -14,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/foundation/config"
 	"github.com/klamm/klamm/internal/service/connect/herder"
 	"github.com/klamm/klamm/internal/service/connect/spec"
@@ -32,6 +32,11 @@ type Planner struct {
 	ForeignRegistry bool
 	// SQL finds the topics of materialized views. It may be nil.
 	SQL *sqlclient.Client
+
+	// IsComing reports whether a topic will be created before the table. It may be nil.
+	IsComing func(topic string) bool
+	// ComingSchemas has the types of the subjects that will be registered before it.
+	ComingSchemas map[string]schema.Type
 }
 
 // Plan is a table that can be created.
@@ -49,10 +54,6 @@ type Plan struct {
 
 // Plan returns the connector for a new table, which the worker has checked. It changes nothing.
 func (p Planner) Plan(ctx context.Context, d Draft) (*Plan, error) {
-	if err := d.Check(); err != nil {
-		return nil, err
-	}
-
 	existing, err := p.Worker.TableRefs(ctx)
 	if err != nil {
 		return nil, err
@@ -96,6 +97,10 @@ func CheckFree(existing []herder.TableRef, name string) error {
 
 // Complete adds the warehouse and the converters to a draft.
 func (p Planner) Complete(ctx context.Context, d Draft) (*Plan, error) {
+	if err := d.Check(); err != nil {
+		return nil, err
+	}
+
 	defaults, err := p.Worker.TableDefaults(ctx)
 	if err != nil {
 		return nil, err
@@ -110,7 +115,7 @@ func (p Planner) Complete(ctx context.Context, d Draft) (*Plan, error) {
 	d.Types = source.withTypes(d.Types)
 
 	plan := &Plan{Name: d.Name, Topic: d.Topic, Connector: ConnectorOf(d.Name), Config: d.settings()}
-	if cmp.Or(d.Warehouse, d.Catalog, d.Config[spec.KeyCatalogWarehouse], d.Config[spec.KeyCatalogURI]) == "" {
+	if !d.namesCatalog() {
 		if len(defaults.Catalog) == 0 {
 			return nil, &failure.Error{
 				Code: failure.CodeConfig, What: "table " + d.Name + " needs a warehouse", Why: "the worker has no default",
@@ -165,7 +170,11 @@ func (p Planner) findSource(ctx context.Context, name string) (source, error) {
 	switch {
 	case missing == nil:
 		return source{topic: name}, nil
-	case p.SQL == nil || failure.From(missing).Code != failure.CodeNotFound:
+	case failure.From(missing).Code != failure.CodeNotFound:
+		return source{}, missing
+	case p.IsComing != nil && p.IsComing(name):
+		return source{topic: name, isComing: true}, nil
+	case p.SQL == nil:
 		return source{}, missing
 	}
 

@@ -14,7 +14,9 @@ import (
 
 // source is where the records of a table come from. Only a view has more than a topic.
 type source struct {
-	topic      string
+	topic string
+	// isComing says that the topic does not exist yet.
+	isComing   bool
 	key, value Format
 	// types has entries such as price:double, for the columns whose JSON does not show their type.
 	types []string
