@@ -42,6 +42,7 @@ var parameters = map[string]string{
 	"/subject":             "name=$/subjects:name",
 	"/subject/diff":        "name=reviews-value&from=1&to=2",
 	"/subject/version":     "name=reviews-value&version=1",
+	"/table":               "name=$/tables:name",
 	"/topic":               "name=$/topics:name",
 	"/topic/config":        "name=$/topics:name",
 	"/topic/groups":        "name=orders",

@@ -56,7 +56,7 @@ new table with the same name and warehouse continues them. If the command fails,
 		switch {
 		case *files:
 			a.Say("%s table %s with %s", did, t.Name, describeFiles(info))
-		case info.Stored == nil && info.Unknown == "":
+		case info.Stored == nil && !info.Unreadable:
 			a.Say("%s table %s, which has no files", did, t.Name)
 		default:
 			a.Say("%s the connector of table %s, but not %s", did, t.Name, describeFiles(info))

@@ -95,6 +95,7 @@ func (e *eraseCommand) run(c *cobra.Command, names []string) error {
 	if matcher != nil {
 		recordcmd.SayFailures(e.a, matcher)
 	}
+	findTableCopies(ctx, e.a, cl).NoteIn(results)
 
 	if err := e.confirm(results); err != nil {
 		return err

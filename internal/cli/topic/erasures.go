@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +16,8 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/protocol/erasing"
+	"github.com/klamm/klamm/internal/service/connectclient"
+	"github.com/klamm/klamm/internal/service/tables"
 )
 
 // listErasures returns klamm topic erasures.
@@ -87,6 +90,11 @@ func printErasures(ctx context.Context, a *app.App, form *app.Form, cl *client.C
 	if len(all) == 0 && filter.Request != "" {
 		return failure.NotFound("erasure", filter.Request, "klamm topic erasures, which lists the last 30 days")
 	}
+	if len(all) > 0 {
+		inTables := findTableCopies(ctx, a, cl)
+		inTables.AddTo(all)
+		notes = append(notes, inTables.Notes...)
+	}
 
 	list := app.List[erasures.Erasure]{Items: all, Columns: []app.Column[erasures.Erasure]{
 		{Name: "request"}, {Name: "topic"}, {Name: "records"},
@@ -107,6 +115,15 @@ func printErasures(ctx context.Context, a *app.App, form *app.Form, cl *client.C
 		a.Say("%s", note)
 	}
 	return nil
+}
+
+// findTableCopies assumes no default port, where the worker of another cluster may listen.
+func findTableCopies(ctx context.Context, a *app.App, cl *client.Client) tables.Copies {
+	var w *connectclient.Client
+	if known, err := a.Environment(); err == nil && known.Connect != "" {
+		w = &connectclient.Client{URL: strings.TrimRight(known.Connect, "/"), HTTP: cl.Config.HTTPClient(), Timeout: a.Timeout()}
+	}
+	return tables.FindCopies(ctx, cl, w)
 }
 
 func stateOfErasure(e erasures.Erasure) string {

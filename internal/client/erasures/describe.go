@@ -47,7 +47,7 @@ type Copy struct {
 func (c Copy) String() string {
 	name := c.Name
 	switch c.Kind {
-	case OnNode, InDeletedTopic, InMirror:
+	case OnNode, InDeletedTopic, InMirror, InTable:
 		name = strings.ReplaceAll(string(c.Kind), "_", " ") + " " + name
 	case InTier:
 		name = "the tier of " + name
@@ -72,6 +72,7 @@ const (
 	InMirror       CopyKind = "mirror" // in another cluster
 	InPoints       CopyKind = "points"
 	InJob          CopyKind = "job"
+	InTable        CopyKind = "table" // of Iceberg
 )
 
 // Progress returns the erasures that a filter selects, oldest first, with only the copies that the brokers know of.

@@ -61,11 +61,15 @@ func (e *explainer) checkGroups(ctx context.Context) health.Report {
 	return slices.Concat(check.stuckGroups(), check.deadJobs())
 }
 
-// excuse removes the groups of paused jobs. A job need not commit either, because its report says whether it works.
+// excuse removes the groups of paused and of buffering jobs, unless a transaction holds up the latter. A job need not commit
+// either, because its report says whether it works.
 func (c *groupCheck) excuse(jobs owners) {
-	isPaused := func(e stuck.Entry) bool { return jobs.isPaused(e.Name) }
-	c.Stuck.Remove(isPaused)
-	c.Undecided.Remove(isPaused)
+	waits := func(e stuck.Entry) bool {
+		isHeld := slices.ContainsFunc(c.Held.First, func(held stuck.Entry) bool { return held.Name == e.Name })
+		return jobs.isPaused(e.Name) || !isHeld && jobs.isBuffering(e.Name, e.Members)
+	}
+	c.Stuck.Remove(waits)
+	c.Undecided.Remove(waits)
 	c.Uncommitted.Remove(func(e stuck.Entry) bool { return jobs[e.Name].Name != "" })
 
 	// If all named groups are excused, the others may be too.

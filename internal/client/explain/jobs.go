@@ -26,7 +26,10 @@ func findOwners(ctx context.Context, cl *client.Client) owners {
 	for _, job := range jobs {
 		for _, group := range job.Groups {
 			// A group that several jobs share counts as paused only if all of them are.
-			if _, known := found[group]; !known || job.State != reports.Paused {
+			// In the same way, a job buffers only if it runs on all its workers.
+			earlier, known := found[group]
+			job.Buffers = job.Buffers && job.State == reports.Running && (!known || earlier.Buffers)
+			if !known || job.State != reports.Paused {
 				found[group] = job
 			}
 		}
@@ -37,6 +40,16 @@ func findOwners(ctx context.Context, cl *client.Client) owners {
 
 // isPaused reports whether a group stands still on purpose.
 func (o owners) isPaused(group string) bool { return o[group].State == reports.Paused }
+
+// isBuffering reports whether a group with some members belongs to a job that works, and waits for its next commit.
+func (o owners) isBuffering(group string, members int) bool { return o[group].Buffers && members > 0 }
+
+// bufferingCause explains such a group.
+func (o owners) bufferingCause(g groups.Description) Cause {
+	job := o[g.Group]
+	why := fmt.Sprintf("It belongs to %s, so %s waiting for the table's next commit.", job.Title(), areText(int(g.Lag), "record"))
+	return Cause{State: Waiting, Why: why, Try: "klamm table list"}
+}
 
 // pausedCause explains a group whose job is paused.
 func (o owners) pausedCause(g groups.Description) Cause {

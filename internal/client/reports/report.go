@@ -127,6 +127,10 @@ type Job struct {
 	// Dropped counts the records and rows that it has left out since the instance started it.
 	Dropped int64 `json:"dropped,omitempty"`
 
+	// Buffers says that it holds records for longer than other consumers before it commits them, as a table does. Its state
+	// says whether it has stalled.
+	Buffers bool `json:"buffers,omitempty"`
+
 	// Tasks are the parts of a connector that the instance has. The connector itself is -1.
 	Tasks []int `json:"tasks,omitempty"`
 	// Members is how many members the instance has in the group of a query.

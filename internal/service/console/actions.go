@@ -76,6 +76,8 @@ func actions() map[string]condition {
 		"/subject/level":       maySetLevel,
 		"/connector/save":      mayChangeConnectors,
 		"/connector/control":   mayChangeConnectors,
+		"/tables/create":       mayChangeConnectors,
+		"/table/delete":        mayChangeConnectors,
 		"/sql/queries/control": topic(auth.Write),
 		"/sql/views/drop":      onTopics(allOf, allOf(topic(auth.Write), topic(auth.Delete))),
 		"/stop/accept":         on(loss.TopicName, topic(auth.Write)),

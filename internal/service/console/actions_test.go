@@ -56,6 +56,8 @@ var actionRights = []struct{ path, target, rights, body string }{
 	{"/subject/level", "", "alter-configs topic:state", ""},
 	{"/connector/save", "", "alter-configs topic:state", ""},
 	{"/connector/control", "", "alter-configs topic:state", ""},
+	{"/tables/create", "", "alter-configs topic:state", ""},
+	{"/table/delete", "", "alter-configs topic:state", ""},
 	{"/sql/queries/control", "t", "write topic:t", ""},
 	{"/sql/views/drop", "&topics=t", "write topic:t, delete topic:t", ""},
 	{"/node/drain", "", "alter cluster, alter-configs cluster", ""},

@@ -22,7 +22,7 @@ var (
 	objectFields = []string{"name", "topic", "user", "resource", "resources", "entity", "id", "from"}
 	detailFields = []string{
 		"verb", "key", "keys", "to", "as", "partition", "offset", "replicas", "level", "version", "permanent", "all",
-		"principal", "permission", "operation", "operations", "deny", "limits", "schedule", "cron", "zone",
+		"principal", "permission", "operation", "operations", "deny", "limits", "schedule", "cron", "zone", "files",
 	}
 )
 

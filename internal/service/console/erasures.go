@@ -70,6 +70,11 @@ func (e *erasurePreview) add(p *erasures.Plan) {
 func listErasures(q *request) (any, error) {
 	filter := erasing.Filter{Topics: []string{q.query.Get("name")}}
 	all, notes, err := copies.Describe(q.ctx, q.client, filter, q.console.o.SQLURL)
+	if len(all) > 0 {
+		inTables := q.tableCopies()
+		inTables.AddTo(all)
+		notes = append(notes, inTables.Notes...)
+	}
 	return map[string]any{"erasures": all, "notes": notes}, err
 }
 
@@ -81,6 +86,7 @@ func previewErasure(q *request) (any, error) {
 	}
 
 	shown := erasurePreview{IsEmpty: true, Fingerprint: erasures.Fingerprint(plans), First: []erasedExcerpt{}}
+	q.tableCopies().NoteIn(plans)
 	for _, p := range plans {
 		shown.add(p)
 	}

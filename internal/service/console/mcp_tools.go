@@ -141,6 +141,21 @@ func connectorTools() []tool {
 		resource:    "connector",
 		arguments:   []argument{nameArgument("The connector.")},
 		handle:      describeConnector,
+	}, {
+		name:        "list_tables",
+		description: "Lists the Iceberg tables that are kept from topics, with their states, rows and lag.",
+		resource:    "connector",
+		arguments:   listed("tables"),
+		handle:      listTables,
+	}, {
+		name:        "describe_table",
+		description: "Shows an Iceberg table's state, columns, files and lag, and the lines that read it with DuckDB, PyIceberg and Spark.",
+		resource:    "connector",
+		arguments: []argument{
+			nameArgument("The table, as NAMESPACE.TABLE."),
+			{name: "connector", description: "Its connector, if several write tables with this name."},
+		},
+		handle: describeTable,
 	}}
 }
 

@@ -24,6 +24,7 @@ func pages() map[string]condition {
 		"overview/cluster": describe,
 		"topics/deleted":   describe,
 		"connectors":       mayListConnectors,
+		"tables":           mayListConnectors,
 		"nodes/moves":      describe,
 		"nodes/balancer":   describe,
 		"nodes/config":     configs,

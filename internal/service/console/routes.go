@@ -43,6 +43,7 @@ func routes() []route {
 		pageRoutes(),
 		schemaRoutes(),
 		connectorRoutes(),
+		tableRoutes(),
 		applicationRoutes(),
 		sqlRoutes(),
 		nodeRoutes(),

@@ -24,9 +24,7 @@ func Find(all []herder.TableRef, name, connector string) (herder.TableRef, error
 		func(t herder.TableRef) bool { return t.Name[strings.LastIndexByte(t.Name, '.')+1:] == name },
 		func(t herder.TableRef) bool { return slices.Contains(t.Topics, name) },
 	} {
-		found := slices.DeleteFunc(slices.Clone(all), func(t herder.TableRef) bool {
-			return !isMeant(t) || connector != "" && t.Connector != connector
-		})
+		found := filter(all, func(t herder.TableRef) bool { return isMeant(t) && (connector == "" || t.Connector == connector) })
 		if len(found) == 1 {
 			return found[0], nil
 		}
@@ -49,9 +47,7 @@ func Names(all []herder.TableRef) []string {
 
 // CheckDeletable returns an error if the table's connector writes other tables too, which would end with it.
 func CheckDeletable(all []herder.TableRef, table herder.TableRef) error {
-	others := slices.DeleteFunc(slices.Clone(all), func(t herder.TableRef) bool {
-		return t.Connector != table.Connector || t.Name == table.Name
-	})
+	others := filter(all, func(t herder.TableRef) bool { return t.Connector == table.Connector && t.Name != table.Name })
 	if len(others) == 0 {
 		return nil
 	}

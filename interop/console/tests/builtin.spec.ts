@@ -172,6 +172,16 @@ const cases: Record<string, Case> = {
         'aws.access.key.id': 'klamm',
         'aws.secret.access.key': password,
       },
+      'org.apache.iceberg.connect.IcebergSinkConnector': {
+        ...sink,
+        'iceberg.control.commit.interval-ms': '500',
+        'iceberg.catalog.warehouse': 's3://klamm/tables',
+        'iceberg.catalog.client.region': 'us-east-1',
+        'iceberg.catalog.s3.endpoint': `http://127.0.0.1:${port}`,
+        'iceberg.catalog.s3.path-style-access': 'true',
+        'iceberg.catalog.s3.access-key-id': 'klamm',
+        'iceberg.catalog.s3.secret-access-key': password,
+      },
     }),
   },
 
@@ -320,7 +330,7 @@ async function expectNoSecret(api: Console, klamm: Klamm, names: string[]): Prom
     expect((await api.send('/sql/run', { sql: `DESCRIBE CONNECTOR \`${name}\`` })).text).toContain('event: rows');
   }
 
-  for (const path of ['/connectors', '/stops', '/health']) await api.call(path);
+  for (const path of ['/connectors', '/tables', '/stops', '/health']) await api.call(path);
 
   const refusal = "part of Connect's configuration";
   for (const sql of ['SELECT * FROM `connect-configs`', 'PRINT `connect-configs` FROM BEGINNING LIMIT 100']) {

@@ -38,6 +38,7 @@ const topicNames = output('klamm topic list -o name');
 const lag = (group: string) => fields(`group lag ${group}`, 'lag');
 const jobs = fields('queue list', 'waiting', 'dead');
 const connector = output("klamm connect list -o json | grep -oE '\"(name|state)\": *\"[^\"]*\"' || true");
+const tables = output('klamm table list -o name');
 const queries = output("klamm sql 'SHOW QUERIES' -o json | grep -oE 'CSAS_B|PAUSED' | sort -u || true");
 const quotas = output('klamm quota list -o json');
 const acls = output('klamm acl list -o json');
@@ -196,6 +197,15 @@ const ofServices: Use[] = [
   { source: 'connectors/Control', path: '/connectors/lines', button: 'Pause', state: connector },
   { source: 'connectors/Control', path: '/connectors/lines', button: 'Resume', state: connector },
   { source: 'connectors/Control', path: '/connectors/lines', button: 'Delete', state: connector },
+  {
+    source: 'tables/Create', arrange: output(`echo '{"id":1}' | klamm produce visits`), path: '/tables', button: 'Create table',
+    fill: { 'Topic or view': 'visits', Name: 'web.visits', 'Key columns': 'id' }, state: tables,
+  },
+  {
+    source: 'tables/Delete', path: '/tables/web.visits', button: 'Delete', state: tables,
+    arrange: output('until klamm table describe visits | grep -q Location; do :; done'),
+    fill: { 'Also delete its files': true, 'Type web.visits to confirm': 'web.visits' },
+  },
   {
     source: '../ui/Stops', path: '/', button: 'Accept loss of archive', state: fields('job list', 'job'),
     arrange: output(`echo '{broken' | klamm produce sales

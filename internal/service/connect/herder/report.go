@@ -45,6 +45,7 @@ func (h *Herder) jobOf(runners []*runner) reports.Job {
 		LagMs: reports.UnknownLag,
 		Uses:  reports.ConnectorUses(c.Name, c.Config, h.statuses.Topics(c.Name)),
 	}
+	job.Buffers = h.keeperOf(c) != nil
 
 	for _, r := range runners {
 		job.Tasks = append(job.Tasks, r.job.Task)

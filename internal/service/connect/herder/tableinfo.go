@@ -42,8 +42,9 @@ type TableInfo struct {
 	Lag *int64 `json:"lag"`
 	// Unknown says why Stored or Lag is missing.
 	Unknown string `json:"unknown,omitempty"`
-	// Stored is nil if the table does not exist yet, or could not be read.
-	Stored *StoredTable `json:"stored"`
+	// Stored is nil if the table does not exist yet, or is Unreadable.
+	Stored     *StoredTable `json:"stored"`
+	Unreadable bool         `json:"unreadable,omitempty"`
 	// Shared says that another connector writes a table with this name.
 	Shared bool `json:"shared,omitempty"`
 	// Login says that the readers of the worker's catalog have to log in.
@@ -111,7 +112,7 @@ func (h *Herder) DescribeTables(ctx context.Context, tables []*Table, how Loadin
 
 	infos := []TableInfo{}
 	for _, t := range tables {
-		info := TableInfo{TableRef: t.Ref(), Stored: t.describeStored()}
+		info := TableInfo{TableRef: t.Ref(), Stored: t.describeStored(), Unreadable: t.Problem != nil}
 		info.setStatus(statuses[t.Connector.Name])
 		info.setLag(t, bounds[t.Connector.Name])
 		if t.Stored == nil && t.Problem == nil && info.State == reports.Running {

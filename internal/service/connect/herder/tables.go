@@ -100,8 +100,8 @@ func (h *Herder) Tables(ctx context.Context) (tables []*Table, err error) {
 
 	allTopics := sync.OnceValues(func() ([]string, error) { return h.listTopics(ctx) })
 	for _, c := range snapshot {
-		plugin, _ := h.o.Worker.Find(strings.TrimSpace(c.Config["connector.class"]))
-		if _, keeps := plugin.(connect.TableKeeper); !keeps || c.InJava() {
+		plugin := h.keeperOf(c)
+		if plugin == nil {
 			continue
 		}
 
@@ -207,6 +207,15 @@ func checkSoleWriter(ctx context.Context, t *Table, namesakes []*Table) error {
 // SameAs reports whether two tables that were loaded are one.
 func (t *Table) SameAs(other *Table) bool {
 	return t.Stored != nil && other.Stored != nil && t.Stored.Location == other.Stored.Location
+}
+
+// keeperOf returns the plugin of a connector if that keeps tables here, and otherwise nil.
+func (h *Herder) keeperOf(c store.Connector) connect.Connector {
+	plugin, _ := h.o.Worker.Find(strings.TrimSpace(c.Config["connector.class"]))
+	if _, keeps := plugin.(connect.TableKeeper); !keeps || c.InJava() {
+		return nil
+	}
+	return plugin
 }
 
 func (h *Herder) tablesOf(ctx context.Context, c store.Connector, plugin connect.Connector, allTopics func() ([]string, error),

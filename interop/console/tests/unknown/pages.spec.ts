@@ -3,7 +3,7 @@ import { expect, logIn, test } from '../../fixtures';
 const pages = [
   '', 'topics', 'topics/orders/partitions', 'topics/orders/groups', 'topics/orders/config', 'topics/orders/schema',
   'topics/orders/erasures', 'groups', 'groups/billing', 'groups/billing/rebalances', 'queues', 'queues/emails', 'transactions',
-  'schemas', 'schemas/orders-value', 'connectors', 'streams', 'sql', 'sql/queries', 'sql/views', 'nodes', 'nodes/1', 'tiers',
+  'schemas', 'schemas/orders-value', 'connectors', 'tables', 'streams', 'sql', 'sql/queries', 'sql/views', 'nodes', 'nodes/1', 'tiers',
   'backups', 'mirrors', 'clients', 'teams', 'security',
 ];
 

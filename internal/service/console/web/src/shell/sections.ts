@@ -1,6 +1,6 @@
 import {
   Activity, Archive, ArrowLeftRight, Building2, Cable, Code, Copy, DatabaseBackup, FileJson, Layers, Plug, Server, Shield, Users,
-  ListTodo, Workflow, type LucideIcon,
+  ListTodo, Table2, Workflow, type LucideIcon,
 } from 'lucide-react';
 import { lazy, type ComponentType } from 'react';
 import { useMayOpen } from '../lib/pages';
@@ -43,6 +43,7 @@ export const sections: Section[] = [
     route: '/transactions', field: 'transactional_id', noun: 'transactional id',
   }),
   section('schemas', 'Schemas', 'Data', FileJson, { route: '/subjects', field: 'name', noun: 'subject' }),
+  section('tables', 'Tables', 'Data', Table2, { route: '/tables', field: 'name', noun: 'table' }),
   section('connectors', 'Connectors', 'Processing', Cable, { route: '/connectors', field: 'name', noun: 'connector' }),
   section('streams', 'Streams', 'Processing', Workflow, { route: '/applications', field: 'name', noun: 'application' }),
   section('sql', 'SQL', 'Processing', Code),
