@@ -13,6 +13,10 @@ import (
 func (c *Connector) CheckPath(path string) error {
 	files := c.files()
 	if _, keepsTables := c.Plugin.(connect.TableKeeper); keepsTables {
+		if err := c.Worker.createDevWarehouse(); err != nil {
+			return err
+		}
+
 		files.SetAside = c.Worker.DevWarehouse
 		if dir := c.Worker.warehouseDir(); dir != "" {
 			files.Allowed = append(slices.Clip(files.Allowed), dir)

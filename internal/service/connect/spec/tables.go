@@ -3,6 +3,7 @@ package spec
 import (
 	"errors"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -130,4 +131,13 @@ func (w *Worker) warehouseDir() string {
 	}
 
 	return filepath.Clean(path)
+}
+
+// createDevWarehouse makes the directory when a table first needs it, so that klamm dev leaves none behind otherwise. A sink
+// does not create a warehouse, because a missing one may be a disk that is not mounted.
+func (w *Worker) createDevWarehouse() error {
+	if w.DevWarehouse == "" {
+		return nil
+	}
+	return os.MkdirAll(w.DevWarehouse, 0o700)
 }
