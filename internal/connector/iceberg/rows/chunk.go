@@ -159,7 +159,8 @@ func (c *chunk) appendValues(b *groupBuilder, count int) (_ parquetformat.Encodi
 }
 
 // appendPage compresses a page, and appends it with its header.
-func (c *chunk) appendPage(dst []byte, b *groupBuilder, page []byte, header parquetformat.PageHeader) (_ []byte, err error) {
+func (c *chunk) appendPage(dst []byte, b *groupBuilder, page []byte, header parquetformat.PageHeader) ([]byte, error) {
+	var err error
 	if b.compressed, err = b.codec.Encode(b.compressed[:0], page); err != nil {
 		return dst, err
 	}
@@ -173,10 +174,11 @@ func (c *chunk) appendPage(dst []byte, b *groupBuilder, page []byte, header parq
 	return append(append(dst, encoded...), b.compressed...), err
 }
 
-// writeTo ends the chunk and writes it. It returns the chunk's metadata without the path, and where its pages are.
-func (c *chunk) writeTo(out *output, b *groupBuilder) (m parquetformat.ColumnMetaData, _ []parquetformat.PageLocation, err error) {
+// writeTo ends the chunk and writes it. It returns the chunk's metadata without the path.
+// Afterwards the locations are within the file.
+func (c *chunk) writeTo(out *output, b *groupBuilder) (m parquetformat.ColumnMetaData, err error) {
 	if err := c.endPage(b); err != nil {
-		return m, nil, err
+		return m, err
 	}
 
 	start := out.size
@@ -190,7 +192,7 @@ func (c *chunk) writeTo(out *output, b *groupBuilder) (m parquetformat.ColumnMet
 
 	if c.dictionaryPages > 0 {
 		if err := c.writeDictionary(out, b); err != nil {
-			return m, nil, err
+			return m, err
 		}
 		m.DictionaryPageOffset = start
 		m.Encoding = append(m.Encoding, parquetformat.PlainDictionary)
@@ -203,8 +205,11 @@ func (c *chunk) writeTo(out *output, b *groupBuilder) (m parquetformat.ColumnMet
 	// Readers skip a row group by its dictionary, unless they learn here that other pages have other values.
 	if plainPages := int32(len(c.locations)) - c.dictionaryPages; plainPages > 0 {
 		m.Encoding = append(m.Encoding, parquetformat.Plain)
-		m.EncodingStats = append(m.EncodingStats,
-			parquetformat.PageEncodingStats{PageType: parquetformat.DataPage, Encoding: parquetformat.Plain, Count: plainPages})
+		m.EncodingStats = append(m.EncodingStats, parquetformat.PageEncodingStats{
+			PageType: parquetformat.DataPage,
+			Encoding: parquetformat.Plain,
+			Count:    plainPages,
+		})
 	}
 
 	// Bounds leave out NaN, so readers that trust them would skip its rows.
@@ -223,7 +228,7 @@ func (c *chunk) writeTo(out *output, b *groupBuilder) (m parquetformat.ColumnMet
 	c.statistics.bytes = out.size - start
 	m.TotalCompressedSize = c.statistics.bytes
 	m.TotalUncompressedSize = c.rawBytes
-	return m, c.locations, err
+	return m, err
 }
 
 func (c *chunk) writeDictionary(out *output, b *groupBuilder) (err error) {

@@ -137,9 +137,13 @@ func (c *column) newChild(f ice.NestedField, types map[string]string) (*column, 
 		return nil, c.errorf("columns may be nested %d levels deep; make it a string with %s", maxNesting, KeyTypes)
 	}
 
-	f.Type = nil
 	child := &column{field: f, path: c.pathOf(f.Name), nesting: c.nesting + 1}
-	child.pinned = pinnedType(types, child.path) != "" || c.pinned && c.kind != kindStruct
+	child.field.Type = nil
+
+	// The user's type says nothing about an existing column of another one.
+	pinned := pinnedType(types, child.path)
+	child.pinned = pinned != "" && (f.Type == nil || baseType(pinned) == baseType(f.Type.String()))
+	child.pinned = child.pinned || c.pinned && c.kind != kindStruct
 	return child, nil
 }
 

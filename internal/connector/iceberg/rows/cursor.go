@@ -63,6 +63,11 @@ func (c *cursor) appendRow(row []byte) ([]byte, error) {
 		return format.AppendNull(row, c.leaf.firstLeaf, 0, c.definitions[0]), nil
 	}
 
+	if !c.repeated && c.next < len(c.batch) {
+		c.next++
+		return c.appendCell(row, &c.batch[c.next-1])
+	}
+
 	for isFirst := true; isFirst || c.repeated; isFirst = false {
 		v, err := c.nextInRow(isFirst)
 		if v == nil {
@@ -166,6 +171,14 @@ func (c *cursor) appendCell(row []byte, v *parquet.Value) ([]byte, error) {
 		return row, leaf.errorf("%w: it has null in a required column", ErrForeign)
 	case definition < leaf.definition:
 		return format.AppendNull(row, leaf.firstLeaf, repetition, definition), nil
+	}
+
+	// Most values need no conversion.
+	switch {
+	case c.conversion == fromInt64 && leaf.width == 8:
+		return format.AppendNumber(row, leaf.firstLeaf, repetition, definition, v.Uint64(), 8), nil
+	case c.conversion == fromInt32 && leaf.width == 4:
+		return format.AppendNumber(row, leaf.firstLeaf, repetition, definition, v.Uint64(), 4), nil
 	}
 
 	var buffer [16]byte

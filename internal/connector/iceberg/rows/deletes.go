@@ -1,7 +1,6 @@
 package rows
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -54,10 +53,8 @@ func (w *DeleteWriter) Add(path string, position int64) error {
 	}
 	w.path, w.position = path, position
 
-	var value [8]byte
-	binary.LittleEndian.PutUint64(value[:], uint64(position))
 	w.row = format.AppendCell(w.row[:0], 0, 0, 0, path)
-	w.row = format.AppendCell(w.row, 1, 0, 0, value[:])
+	w.row = format.AppendNumber(w.row, 1, 0, 0, uint64(position), 8)
 	w.writer.Add(w.row)
 
 	if w.writer.Buffered() >= deleteGroupBytes {

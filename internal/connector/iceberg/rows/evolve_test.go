@@ -167,6 +167,12 @@ func TestTypesOverrideInference(t *testing.T) {
 	must(tb.encode(recordOf("n", optional("int64"), int64(1))))
 	wantEqual(t, strings.Contains(tb.columns(), " n:int "), true)
 
+	// Only a column that the user has declared a string takes other values.
+	_, err := newTable(t, tb.options, ice.NestedField{ID: 1, Name: "price", Type: ice.StringType{}}).encode(Input{
+		Value: object{"price": 0.5},
+	})
+	wantError(t, err, "string cannot hold")
+
 	for _, text := range []string{"a", ":int", "a:", "a:integer", "a:decimal(39,0)", "a:decimal(2,3)", "a:list<>", "a:int,A:int"} {
 		if _, err := ParseTypes(text); err == nil {
 			t.Errorf("%q is accepted", text)

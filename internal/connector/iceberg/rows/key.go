@@ -60,7 +60,8 @@ func keyColumns(root *column, names []string) ([]*column, error) {
 		repeats := c.kind == kindList || c.kind == kindMap
 		c.walk(func(inner *column) { repeats = repeats || inner.depth > 0 })
 		if repeats {
-			return nil, c.errorf("a list or a map cannot identify a row; make it a string in %s, or %s", KeyTypes, idColumnsRemedy)
+			return nil, c.errorf("a list or a map cannot identify a row; make it a string in %s, or %s",
+				KeyTypes, idColumnsRemedy)
 		}
 		if slices.Contains(keys, c) {
 			return nil, errSameName(c)
@@ -81,7 +82,9 @@ func keyPart(in *Input, o Options, name string) (slot, error) {
 		if !hasFields(in.Value) && strings.EqualFold(name, ColumnValue) {
 			part = slot{schema: in.Schema, value: in.Value, present: true}
 		}
-		if !part.present || slices.ContainsFunc(in.Unavailable, func(n string) bool { return strings.EqualFold(n, name) }) {
+
+		isName := func(other string) bool { return strings.EqualFold(other, name) }
+		if !part.present || slices.ContainsFunc(in.Unavailable, isName) {
 			return slot{}, fieldError(name, "it identifies a row, and the record's value lacks it; %s", idColumnsRemedy)
 		}
 		return part, nil

@@ -1,7 +1,6 @@
 package rows
 
 import (
-	"encoding/binary"
 	"encoding/hex"
 	"math"
 	"math/big"
@@ -43,9 +42,7 @@ func (e *Encoder) putLeaf(c *column, s *connect.Schema, v any, at levels) error 
 
 // putNumber appends the low bytes of a number, as many as the column has.
 func (e *Encoder) putNumber(c *column, n int64, at levels) {
-	var value [8]byte
-	binary.LittleEndian.PutUint64(value[:], uint64(n))
-	e.putBytes(c, value[:c.width], at)
+	e.data = format.AppendNumber(e.data, c.firstLeaf, at.repetition, c.definition, uint64(n), c.width)
 }
 
 func (e *Encoder) putBytes(c *column, value []byte, at levels) {
@@ -85,7 +82,8 @@ func (e *Encoder) putString(c *column, s *connect.Schema, v any, at levels) erro
 func (e *Encoder) putText(c *column, text string, at levels) error {
 	// One such string would make some readers refuse the whole file.
 	if !utf8.ValidString(text) {
-		return c.errorf("the text is not valid UTF-8; read it with ByteArrayConverter, or make the column binary in %s", KeyTypes)
+		return c.errorf("the text is not valid UTF-8; read it with ByteArrayConverter, or make the column binary in %s",
+			KeyTypes)
 	}
 	e.data = format.AppendCell(e.data, c.firstLeaf, at.repetition, c.definition, text)
 	return nil

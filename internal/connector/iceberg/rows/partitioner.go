@@ -3,12 +3,10 @@ package rows
 import (
 	"encoding/binary"
 	"fmt"
-	"math"
 	"math/big"
 	"time"
 
 	ice "github.com/apache/iceberg-go"
-	"github.com/twmb/murmur3"
 
 	"github.com/klamm/klamm/internal/connector/storage/format"
 	"github.com/klamm/klamm/internal/data/schema"
@@ -33,12 +31,13 @@ type partitionField struct {
 	id        int
 	transform ice.Transform
 	source    *column // nil if the field is always null
+	hashed    *ice.BinaryLiteral
 }
 
 func newPartitioner(l *layout, spec ice.PartitionSpec) (*partitioner, error) {
 	p := &partitioner{interned: map[string]string{}, value: make([]byte, 0, 16)}
 	for _, f := range spec.Fields() {
-		field := partitionField{id: f.FieldID, transform: f.Transform}
+		field := partitionField{id: f.FieldID, transform: f.Transform, hashed: new(ice.BinaryLiteral)}
 		for _, leaf := range l.leaves {
 			if leaf.field.ID == f.SourceID() && leaf.depth == 0 {
 				field.source = leaf
@@ -50,7 +49,8 @@ func newPartitioner(l *layout, spec ice.PartitionSpec) (*partitioner, error) {
 			field.source = nil
 		case ice.IdentityTransform, ice.BucketTransform, ice.TruncateTransform, ice.TimeTransform:
 			if field.source == nil || !f.Transform.CanTransform(field.source.icebergType()) {
-				return nil, fmt.Errorf("the partition field %q has no column that suits it; change the table's partitioning", f.Name)
+				return nil, fmt.Errorf("the partition field %q has no column that suits it; change the table's partitioning",
+					f.Name)
 			}
 		default:
 			return nil, fmt.Errorf("the partition field %q has the unknown transform %s; change the table's partitioning",
@@ -132,8 +132,11 @@ func (f partitionField) apply(dst, value []byte) (_ []byte, ok bool) {
 		} else {
 			dst = appendSingleValue(dst, c, value)
 		}
-		bucket := murmur3.Sum32(dst) & math.MaxInt32 % uint32(t.NumBuckets)
-		return binary.LittleEndian.AppendUint32(dst[:0], bucket), true
+
+		// Every type is hashed as these bytes. A pointer to them fits an interface without an allocation.
+		*f.hashed = dst
+		bucket := t.Apply(ice.Optional[ice.Literal]{Valid: true, Val: f.hashed}).Val.(ice.Int32Literal)
+		return binary.LittleEndian.AppendUint32(dst[:0], uint32(bucket)), true
 	}
 
 	n := numberOf(value)

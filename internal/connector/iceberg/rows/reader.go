@@ -37,7 +37,9 @@ func (e *Encoder) Read(file io.ReaderAt, size int64, visit func(position int64, 
 }
 
 // ReadAt is like Read for the rows at some positions. It visits a repeated position once.
-func (e *Encoder) ReadAt(file io.ReaderAt, size int64, sortedPositions []int64, visit func(position int64, data []byte) error) error {
+func (e *Encoder) ReadAt(file io.ReaderAt, size int64, sortedPositions []int64,
+	visit func(position int64, data []byte) error,
+) error {
 	r, err := e.open(file, size, e.root.children)
 	if err != nil {
 		return err

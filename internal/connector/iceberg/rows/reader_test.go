@@ -206,6 +206,30 @@ func TestDamagedFileIsAnErrorOrReadsTheSame(t *testing.T) {
 	}
 }
 
+func FuzzRead(f *testing.F) {
+	tb := newTable(f, Options{Key: []string{ColumnKey}})
+	row := must(tb.encode(Input{Key: int64(1), Value: object{"a": decimal("1", 0), "b": []any{object{"c": "x"}, nil}}}))
+	f.Add(contents(tb.write(row, row, row)))
+	must(tb.encode(Input{Key: int64(1), Value: object{"b": []any{object{"added": true}}}}))
+
+	// Whatever is read must be a row that can be written again.
+	f.Fuzz(func(t *testing.T, data []byte) {
+		w := tb.encoder.NewWriter(t.TempDir())
+		err := tb.encoder.Read(bytes.NewReader(data), int64(len(data)), func(position int64, row []byte) error {
+			if w.Add(row); position > 1000 {
+				return errStore
+			}
+			return nil
+		})
+
+		copied := must(w.Finish())
+		defer copied.Close()
+		if err == nil {
+			wantEqual(t, tb.encoder.Read(copied, copied.Size(), func(int64, []byte) error { return nil }), nil)
+		}
+	})
+}
+
 func TestPositionDeletesKeepWholePaths(t *testing.T) {
 	path := func(i int) string {
 		return fmt.Sprintf("s3://bucket/%s/%d.parquet", strings.Repeat("d", 900), i/10_000)

@@ -68,7 +68,9 @@ func integerBounds(plain []byte, width int) (lowest, highest []byte) {
 	if low > high {
 		return nil, nil
 	}
-	return binary.LittleEndian.AppendUint64(nil, uint64(low))[:width], binary.LittleEndian.AppendUint64(nil, uint64(high))[:width]
+	lowest = binary.LittleEndian.AppendUint64(nil, uint64(low))
+	highest = binary.LittleEndian.AppendUint64(nil, uint64(high))
+	return lowest[:width], highest[:width]
 }
 
 func floatBounds(plain []byte, width int) (lowest, highest []byte, nans int64) {
@@ -94,7 +96,7 @@ func floatBounds(plain []byte, width int) (lowest, highest []byte, nans int64) {
 		low = math.Copysign(0, -1)
 	}
 	if high == 0 {
-		high = 0
+		high = math.Abs(high)
 	}
 	return appendFloat(nil, low, width), appendFloat(nil, high, width), nans
 }

@@ -25,8 +25,9 @@ func ParseTypes(text string) (map[string]string, error) {
 
 		types[name] = strings.ToLower(strings.TrimSpace(item[colon+1:]))
 		if parseType(types[name], 0) == nil {
-			return nil, fmt.Errorf("the type of %q is not valid; use boolean, int, long, float, double, decimal(P,S) with "+
-				"up to 38 digits, date, time, timestamp, timestamptz, string, uuid, binary, fixed[N], list<T> or map<K,V>", item)
+			return nil, fmt.Errorf("the type of %q is not valid; use boolean, int, long, float, double, decimal(P,S) "+
+				"with up to 38 digits, date, time, timestamp, timestamptz, string, uuid, binary, fixed[N], "+
+				"list<T> or map<K,V>", item)
 		}
 	}
 	return types, nil
@@ -48,6 +49,14 @@ func pinnedType(types map[string]string, path string) string {
 		}
 	}
 	return ""
+}
+
+// baseType returns the name of a type without its parameters.
+func baseType(text string) string {
+	if open := strings.IndexAny(text, "(<["); open >= 0 {
+		return text[:open]
+	}
+	return text
 }
 
 // parseType returns a type without field ids, or nil if the text is not valid.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/parquet-go/parquet-go/encoding/thrift"
 	parquetformat "github.com/parquet-go/parquet-go/format"
@@ -53,7 +54,7 @@ func (w *Writer) Add(data []byte) {
 	last := len(w.blocks) - 1
 	if last < 0 || len(data) > cap(w.blocks[last])-len(w.blocks[last]) {
 		size := max(min(w.capacity, maxBlockBytes), minBlockBytes, len(data))
-		w.blocks = append(w.blocks, make([]byte, 0, size))
+		w.blocks = append(w.blocks, newBlock(size))
 		w.capacity += size
 		last++
 	}
@@ -137,13 +138,14 @@ func (w *Writer) writeGroup() error {
 		if err := b.add(block); err != nil {
 			return err
 		}
+		freeBlock(block)
 		w.blocks[i] = nil
 	}
 
 	group := parquetformat.RowGroup{NumRows: w.pendingRows, FileOffset: w.out.size, Ordinal: int16(len(w.groups))}
 	for i := range b.chunks {
 		chunk := &b.chunks[i]
-		metadata, pages, err := chunk.writeTo(&w.out, b)
+		metadata, err := chunk.writeTo(&w.out, b)
 		if err != nil {
 			return err
 		}
@@ -152,7 +154,7 @@ func (w *Writer) writeGroup() error {
 		group.Columns = append(group.Columns, parquetformat.ColumnChunk{MetaData: metadata})
 		group.TotalByteSize += metadata.TotalUncompressedSize
 		group.TotalCompressedSize += metadata.TotalCompressedSize
-		w.pages = append(w.pages, parquetformat.OffsetIndex{PageLocations: pages})
+		w.pages = append(w.pages, parquetformat.OffsetIndex{PageLocations: chunk.locations})
 		w.statistics[i].merge(chunk.column, &chunk.statistics)
 	}
 	w.groups = append(w.groups, group)
@@ -195,6 +197,22 @@ func (w *Writer) writeFooter() error {
 
 	tail = binary.LittleEndian.AppendUint32(append(tail, footer...), uint32(len(footer)))
 	return w.out.write(append(tail, magic...))
+}
+
+// largeBlocks saves allocating and clearing memory for every row.
+var largeBlocks = sync.Pool{New: func() any { return new([maxBlockBytes]byte) }}
+
+func newBlock(size int) []byte {
+	if size == maxBlockBytes {
+		return largeBlocks.Get().(*[maxBlockBytes]byte)[:0]
+	}
+	return make([]byte, 0, size)
+}
+
+func freeBlock(block []byte) {
+	if cap(block) == maxBlockBytes {
+		largeBlocks.Put((*[maxBlockBytes]byte)(block[:maxBlockBytes]))
+	}
 }
 
 // createdBy has the form that Java's reader parses; it distrusts the bounds of strings otherwise. The version is this

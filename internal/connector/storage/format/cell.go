@@ -23,6 +23,12 @@ func AppendCell[T string | []byte](row []byte, leaf int, repetition, definition 
 	return append(binary.AppendUvarint(row, uint64(len(value))+1), value...)
 }
 
+// AppendNumber appends a cell whose value is the low bytes of a number, at most eight.
+func AppendNumber(row []byte, leaf int, repetition, definition byte, n uint64, size int) []byte {
+	row = append(binary.AppendUvarint(row, uint64(leaf)), repetition, definition, byte(size+1))
+	return binary.LittleEndian.AppendUint64(row, n)[:len(row)+size]
+}
+
 // AppendNull appends a cell without a value to a row.
 func AppendNull(row []byte, leaf int, repetition, definition byte) []byte {
 	return append(binary.AppendUvarint(row, uint64(leaf)), repetition, definition, 0)
