@@ -69,7 +69,8 @@ func (c *inWarehouse) follow(ctx context.Context, name connect.TableName, dir ta
 		return nil, errors.New("its deletion has begun and not ended; delete it again")
 
 	case h.exists() && !hadoopHint.MatchString(h.text):
-		return nil, fmt.Errorf("%s names no metadata file; write the name of the newest one into it, without %s", dir.hint(), fileSuffix)
+		return nil, fmt.Errorf("%s names no metadata file; write the name of the newest one into it, without %s",
+			dir.hint(), fileSuffix)
 	}
 
 	// Hadoop's hint may be behind, or missing.

@@ -25,8 +25,8 @@ func parse(line string) error {
 
 func TestUsualConfigurationsAreAccepted(t *testing.T) {
 	for _, line := range []string{
-		"warehouse=/srv/tables",
-		"type=klamm warehouse=s3a://lake/a io-impl=org.apache.iceberg.aws.s3.S3FileIO s3.sse.type=kms s3.sse.key=k cache-enabled=false",
+		"warehouse=/srv/tables cache-enabled=false",
+		"type=klamm warehouse=s3a://lake/a io-impl=org.apache.iceberg.aws.s3.S3FileIO s3.sse.type=kms s3.sse.key=k",
 		"warehouse=abfss://lake@me.dfs.core.windows.net adls.sas-token.me.dfs.core.windows.net=sig=x",
 		"warehouse=gs://lake klamm.ssl.truststore.certificates=x",
 		"type=rest uri=https://catalog/api credential=a:b scope=PRINCIPAL_ROLE:ALL warehouse=name header.Polaris-Realm=r",

@@ -44,8 +44,8 @@ func dirOf(warehouse string, name connect.TableName) (tableDir, error) {
 	elements := append(slices.Clone(name.Namespace), name.Name)
 	for i, element := range elements {
 		if len(element) > maxNameBytes || element[0] == '.' || strings.ContainsAny(element, `/\:?#%*`) {
-			return "", fmt.Errorf(`%.50q cannot name a directory; use at most 255 bytes, no leading period, and none of / \ : ? # %% *`,
-				element)
+			return "", fmt.Errorf(`%.50q cannot name a directory; `+
+				`use at most 255 bytes, no leading period, and none of / \ : ? # %% *`, element)
 		}
 
 		// a.b.data would be inside the table a.b, whose maintenance deletes the files that it does not know.

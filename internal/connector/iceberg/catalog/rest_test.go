@@ -1,6 +1,8 @@
 package catalog_test
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +14,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/iceberg/catalog"
@@ -206,6 +212,38 @@ func TestEachLoginIsSentAndNeverShown(t *testing.T) {
 	}
 }
 
+// The server signs each request again as it has arrived, with the headers that the client says it has signed.
+func TestASignatureCoversTheRequestAsItArrives(t *testing.T) {
+	uri := serveBehind(t, newServer(t), func(w http.ResponseWriter, q *http.Request) bool {
+		body, _ := io.ReadAll(q.Body)
+		q.Body = io.NopCloser(bytes.NewReader(body))
+
+		again, _ := http.NewRequest(q.Method, "http://"+q.Host+q.RequestURI, nil)
+		_, signed, _ := strings.Cut(q.Header.Get("Authorization"), "SignedHeaders=")
+		signed, _, _ = strings.Cut(signed, ",")
+		for name := range strings.SplitSeq(signed, ";") {
+			again.Header.Set(name, q.Header.Get(name))
+		}
+		again.Header.Del("Host")
+
+		key := aws.Credentials{AccessKeyID: "id", SecretAccessKey: secret, SessionToken: "session"}
+		at, _ := time.Parse("20060102T150405Z", q.Header.Get("X-Amz-Date"))
+		err := v4.NewSigner().SignHTTP(q.Context(), key, again, fmt.Sprintf("%x", sha256.Sum256(body)), "glue", "eu-west-1", at)
+
+		isValid := err == nil && again.Header.Get("Authorization") == q.Header.Get("Authorization")
+		return !isValid && refuse(w, http.StatusForbidden, "the signature does not match")
+	})
+
+	c := openREST(t, uri, "warehouse=123:s3tablescatalog/a b", "rest.auth.type=sigv4", "rest.signing-name=glue",
+		"client.region=eu-west-1", "rest.access-key-id=id", "rest.secret-access-key="+secret, "rest.session-token=session")
+
+	base := create(t, c, orders)
+	commit(t, c, base, appendTo(base, 1))
+	if err := c.Drop(t.Context(), orders); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestATokenIsKeptUntilItExpiresOrIsRefused(t *testing.T) {
 	var issued, oldest, lifetime atomic.Int32
 	lifetime.Store(3600)
@@ -219,7 +257,8 @@ func TestATokenIsKeptUntilItExpiresOrIsRefused(t *testing.T) {
 
 		w.Header().Set("Content-Type", "application/json")
 		form, _ := io.ReadAll(q.Body)
-		if string(form) != "client_id=me&client_secret="+secret+"&grant_type=client_credentials&scope=ALL" || q.Header.Get("Realm") != "r" {
+		const want = "client_id=me&client_secret=" + secret + "&grant_type=client_credentials&scope=ALL"
+		if string(form) != want || q.Header.Get("Realm") != "r" {
 			w.WriteHeader(http.StatusUnauthorized)
 			fmt.Fprintf(w, `{"error": "invalid_client", "error_description": %q}`, form)
 			return true
@@ -244,7 +283,8 @@ func TestATokenIsKeptUntilItExpiresOrIsRefused(t *testing.T) {
 	}
 
 	_, err := openREST(t, uri, "credential=you:"+secret).Load(t.Context(), orders)
-	if text := fmt.Sprint(err); !strings.Contains(text, "invalid_client") || strings.Contains(text, secret) || connect.IsRetriable(err) {
+	text := fmt.Sprint(err)
+	if !strings.Contains(text, "invalid_client") || strings.Contains(text, secret) || connect.IsRetriable(err) {
 		t.Errorf("with a wrong credential: %v", err)
 	}
 }

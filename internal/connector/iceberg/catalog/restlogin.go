@@ -219,7 +219,8 @@ func (l sigV4Login) authorize(q *http.Request, body []byte) error {
 		return connect.Retriable(err)
 	}
 	if err != nil {
-		return fmt.Errorf("%w; set %s and %s, or give the worker a role", err, warehouse.Prefix+keyAccessKey, warehouse.Prefix+keySecretKey)
+		return fmt.Errorf("%w; set %s and %s, or give the worker a role",
+			err, warehouse.Prefix+keyAccessKey, warehouse.Prefix+keySecretKey)
 	}
 
 	sum := sha256.Sum256(body)

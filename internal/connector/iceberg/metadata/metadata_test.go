@@ -281,7 +281,8 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("%s became %s", text, again)
 		}
 
-		change := metadata.Change{Schema: table.Schema(), Snapshot: snapshot(4, table.LastSequenceNumber+1), RemoveSnapshots: []int64{2}}
+		added := snapshot(4, table.LastSequenceNumber+1)
+		change := metadata.Change{Schema: table.Schema(), Snapshot: added, RemoveSnapshots: []int64{2}}
 		if next, err := table.Apply(change, "s3://lake/base", time.UnixMilli(0)); err == nil {
 			parse(t, marshal(t, next))
 		}

@@ -132,7 +132,8 @@ func configureAzure(o *objectstore.Options, host string, properties map[string]s
 
 	switch {
 	case connection == "" && !isAzure:
-		return fmt.Errorf("%s is no storage account of Azure; if you trust it, set %s to its URL", host, Prefix+keyAzureConnection+host)
+		return fmt.Errorf("%s is no storage account of Azure; if you trust it, set %s to its URL",
+			host, Prefix+keyAzureConnection+host)
 	case connection == "":
 		o.Endpoint = "https://" + account + ".blob." + domain
 	case !isURL:

@@ -69,7 +69,8 @@ func Keys() []connect.Key {
 		{Name: keyFactory, Type: connect.KeyClass, Importance: low, Validate: checkFactory,
 			Doc: "Not needed, because " + Prefix + keyRole + " alone makes the sink assume a role."},
 		{Name: keyRole, Importance: low, Doc: "The role to assume."},
-		{Name: keyRoleRegion, Importance: low, Validate: s3.CheckHostPart, Doc: "The region, if " + Prefix + keyRegion + " is not set."},
+		{Name: keyRoleRegion, Importance: low, Validate: s3.CheckHostPart,
+			Doc: "The region, if " + Prefix + keyRegion + " is not set."},
 		{Name: keyRoleSession, Importance: low, Doc: "The name of the role's session in AWS's logs."},
 		{Name: keyRoleExternalID, Type: secret, Importance: low, Doc: "The external id that the role's trust policy asks for."},
 
@@ -77,7 +78,8 @@ func Keys() []connect.Key {
 		{Name: keyAzureConnection + "*", Type: secret, Importance: low,
 			Doc: "A connection string, or the URL of the Blob service, for the Azure account or host that follows."},
 		{Name: keyAzureAccount, Importance: low, Doc: "The Azure account that the shared key belongs to."},
-		{Name: keyAzureKey, Type: secret, Doc: "A key of that account. Without a key or a SAS, the worker's workload identity is used."},
+		{Name: keyAzureKey, Type: secret,
+			Doc: "A key of that account. Without a key or a SAS, the worker's workload identity is used."},
 
 		{Name: keyGoogleToken, Type: secret, Importance: low,
 			Doc: "An access token for Google Cloud Storage. Without it, the worker's default credentials are used."},

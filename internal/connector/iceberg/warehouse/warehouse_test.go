@@ -245,7 +245,8 @@ func forEachCloud(t *testing.T, status int, code string, test func(t *testing.T,
 	t.Cleanup(server.Close)
 
 	files := open(t, "", propertiesOf(fmt.Sprintf("s3.endpoint=%s s3.access-key-id=id s3.secret-access-key=%s "+
-		"gcs.service.host=%[1]s gcs.oauth2.token=%[2]s adls.connection-string.me=%[1]s adls.sas-token.me=sig=%[2]s", server.URL, secret)))
+		"gcs.service.host=%[1]s gcs.oauth2.token=%[2]s adls.connection-string.me=%[1]s adls.sas-token.me=sig=%[2]s",
+		server.URL, secret)))
 
 	for _, location := range []string{"s3://lake/a", "gs://lake/a", "abfss://lake@me.dfs.core.windows.net/a"} {
 		t.Run(location[:2], func(t *testing.T) { test(t, files, location) })
