@@ -41,6 +41,12 @@ func (p *planner) connectorsOfTables(ctx context.Context, existing map[string]co
 		}
 
 		if p.check(at, err) {
+			for _, warning := range plan.Warnings {
+				if !has(existing, c.name) {
+					p.warn("%s: table %s: %s", at, name, warning)
+				}
+			}
+
 			c.Config = plan.Config
 			delete(c.Config, "name")
 			all = append(all, c)

@@ -114,7 +114,7 @@ func (p Planner) Complete(ctx context.Context, d Draft) (*Plan, error) {
 	d.Topic = source.topic
 	d.Types = source.withTypes(d.Types)
 
-	plan := &Plan{Name: d.Name, Topic: d.Topic, Connector: ConnectorOf(d.Name), Config: d.settings()}
+	plan := &Plan{Name: d.Name, Topic: d.Topic, Connector: ConnectorOf(d.Name), Config: d.settings(), Warnings: source.warnings()}
 	if !d.namesCatalog() {
 		if len(defaults.Catalog) == 0 {
 			return nil, &failure.Error{

@@ -3,14 +3,34 @@ package tables
 import (
 	"context"
 	"errors"
+	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/service/sqlclient"
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
+
+// exactDigits is how many decimal digits survive the double as which JSON's fractions are read.
+const exactDigits = 15
+
+var (
+	columnPattern  = pattern("^`((?:[^`]|``)*)` (.*?)(?: KEY)?$")
+	decimalPattern = pattern(`^DECIMAL\((\d+), (\d+)\)$`)
+	untypedPattern = pattern(`\b(DECIMAL|NUMERIC|TIMESTAMP|DATE|TIME|BYTES)\b`)
+	plainName      = pattern(`^\w+$`)
+)
+
+// pattern compiles an expression at its first use, so that no other command pays for it.
+func pattern(expression string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
+}
 
 // source is where the records of a table come from. Only a view has more than a topic.
 type source struct {
@@ -20,6 +40,37 @@ type source struct {
 	key, value Format
 	// types has entries such as price:double, for the columns whose JSON does not show their type.
 	types []string
+	// untyped names the columns whose type cannot be restored from their JSON.
+	untyped []string
+}
+
+// addColumn takes a column of a view in JSON, as DESCRIBE shows it.
+func (s *source) addColumn(declaration string) {
+	column := columnPattern().FindStringSubmatch(declaration)
+	if column == nil || !untypedPattern().MatchString(column[2]) {
+		return
+	}
+
+	name := strings.ReplaceAll(column[1], "``", "`")
+	if decimal := decimalPattern().FindStringSubmatch(column[2]); decimal != nil && plainName().MatchString(name) {
+		const maxDigits = 38 // of Iceberg
+		if precision, _ := strconv.Atoi(decimal[1]); precision <= exactDigits || decimal[2] == "0" && precision <= maxDigits {
+			s.types = append(s.types, fmt.Sprintf("%s:decimal(%s,%s)", name, decimal[1], decimal[2]))
+			return
+		}
+	}
+
+	s.untyped = append(s.untyped, name)
+}
+
+// warnings returns what the user should know about the source's columns.
+func (s source) warnings() []string {
+	if len(s.untyped) == 0 {
+		return nil
+	}
+
+	return []string{fmt.Sprintf("the view writes JSON, which has no type for %s, so times become numbers, bytes base64 and long "+
+		"decimals doubles; a view WITH (FORMAT='AVRO') keeps the types", humanize.List(s.untyped))}
 }
 
 // withTypes returns a user's column types, and the source's for the other columns.
@@ -59,6 +110,10 @@ func describeView(ctx context.Context, sql *sqlclient.Client, name string) (sour
 			s.key = formats[row[1]]
 		case "value format":
 			s.value = formats[row[1]]
+		case "column": // they follow the formats
+			if s.value == JSON {
+				s.addColumn(row[1])
+			}
 		}
 	}
 
