@@ -194,7 +194,9 @@ func (Sink) TableOf(c connect.Config, topic string) connect.TableName {
 	}
 }
 
-func usesREST(c connect.Config) bool { return strings.EqualFold(c.String(prefixCatalog+"type"), "rest") }
+func usesREST(c connect.Config) bool {
+	return strings.EqualFold(c.String(prefixCatalog+"type"), "rest")
+}
 
 // idColumnsOf returns the fields that the user has chosen as the key of a table.
 func idColumnsOf(c connect.Config, name connect.TableName) []string {

@@ -89,7 +89,10 @@ func (s Sink) open(env connect.Env) (catalog.Catalog, error) {
 	if s.openCatalog != nil {
 		return s.openCatalog(env)
 	}
-	return catalog.Open(env, env.Config.Prefixed(prefixCatalog))
+
+	properties := env.Config.Prefixed(prefixCatalog)
+	properties["type"] = strings.ToLower(properties["type"])
+	return catalog.Open(env, properties)
 }
 
 // limits are the sizes that a task works with.

@@ -19,8 +19,8 @@ const (
 )
 
 // Sweep deletes the files with our names that are days old and in no snapshot, such as those of a task that was killed. loaded is
-// when the table was read from its catalog. ownsMetadata says that we name the metadata files too, and not another catalog.
-func Sweep(ctx context.Context, t *catalog.Table, loaded time.Time, ownsMetadata bool) error {
+// when the table was read from its catalog. ownsCatalog says that this is the default one, whose files are ours too.
+func Sweep(ctx context.Context, t *catalog.Table, loaded time.Time, ownsCatalog bool) error {
 	if !collectsGarbage(t.Metadata) {
 		return nil
 	}
@@ -28,8 +28,8 @@ func Sweep(ctx context.Context, t *catalog.Table, loaded time.Time, ownsMetadata
 	var old []string
 	for _, directory := range slices.Compact([]string{dataDirectory(t.Metadata), metadataDirectory(t.Metadata)}) {
 		err := t.Files.List(ctx, directory, func(o warehouse.Object) error {
-			isMetadata := ownsMetadata && strings.HasSuffix(o.Location, ".metadata.json") && isSibling(o.Location, t.MetadataLocation)
-			if (isMetadata || isOwn(t.Metadata, o.Location)) && loaded.Sub(o.Modified) > orphanAge {
+			isOurs := isOwn(t.Metadata, o.Location) || ownsCatalog && isCatalogFile(t, o.Location)
+			if isOurs && loaded.Sub(o.Modified) > orphanAge {
 				old = append(old, o.Location)
 			}
 			return nil
@@ -60,4 +60,8 @@ func Sweep(ctx context.Context, t *catalog.Table, loaded time.Time, ownsMetadata
 	return nil
 }
 
-func isSibling(location, other string) bool { return path.Dir(location) == path.Dir(other) }
+// isCatalogFile is true for the metadata files of the default catalog, and for those with which it tests a store.
+func isCatalogFile(t *catalog.Table, location string) bool {
+	return path.Dir(location) == path.Dir(t.MetadataLocation) &&
+		(strings.HasSuffix(location, ".metadata.json") || strings.HasSuffix(location, ".check"))
+}
