@@ -38,7 +38,7 @@ type indexEntry struct {
 	file     *snapshot.File
 	position int64
 	// origin is that of the row, or of a delete that the index remembers. Otherwise its partition is -1.
-	origin origin
+	origin rows.Origin
 }
 
 func newIndex(all *indexes, number uint32, view *snapshot.View) *index {
@@ -69,11 +69,11 @@ func (x *index) sync(ctx context.Context, store *warehouse.Files, encoder *rows.
 		added[f] = x.lastFile
 
 		err := f.Read(ctx, store, func(content io.ReaderAt, size int64) error {
-			return encoder.Keys(content, size, func(position int64, key []byte, partition int32) error {
+			return encoder.Keys(content, size, func(position int64, key []byte, from rows.Origin) error {
 				if f.Deleted().Has(position) {
 					return nil
 				}
-				return w.set(key, x.lastFile, position, origin{partition: partition})
+				return w.set(key, x.lastFile, position, from)
 			})
 		})
 		if err != nil {
@@ -166,7 +166,7 @@ type indexReader struct {
 }
 
 func (r *indexReader) get(key string) (indexEntry, error) {
-	missing := indexEntry{origin: origin{partition: -1}}
+	missing := indexEntry{origin: rows.Origin{Partition: -1}}
 
 	r.key = append(append(r.key[:0], r.prefix...), key...)
 	if !r.iterator.SeekPrefixGE(r.key) || !bytes.Equal(r.iterator.Key(), r.key) {
@@ -187,7 +187,7 @@ func (r *indexReader) get(key string) (indexEntry, error) {
 	found := indexEntry{
 		file:     r.files[uint64(numbers[0])],
 		position: numbers[1],
-		origin:   origin{partition: int32(numbers[2]), micros: numbers[3]},
+		origin:   rows.Origin{Partition: int32(numbers[2]), Micros: numbers[3]},
 	}
 	if numbers[0] != 0 && (found.file == nil || found.file.Deleted().Has(found.position)) {
 		return missing, nil
@@ -204,11 +204,11 @@ type indexWriter struct {
 
 func (x *index) newWriter() *indexWriter { return &indexWriter{index: x, batch: x.all.db.NewBatch()} }
 
-func (w *indexWriter) set[K string | []byte](key K, file uint64, position int64, from origin) error {
+func (w *indexWriter) set[K string | []byte](key K, file uint64, position int64, from rows.Origin) error {
 	w.key = append(append(w.key[:0], w.prefix...), key...)
 
 	w.value = w.value[:0]
-	for _, n := range [...]int64{int64(file), position, int64(from.partition), from.micros} {
+	for _, n := range [...]int64{int64(file), position, int64(from.Partition), from.Micros} {
 		w.value = binary.AppendVarint(w.value, n)
 	}
 

@@ -69,6 +69,10 @@ func keys() []connect.Key {
 			Doc: "How a new table is partitioned, such as day(placed),region, or none. By default, appends go by the record's day.",
 		},
 		{Name: keyTypes, Validate: checkTypes, Doc: "The types of new columns, such as price:double, instead of the inferred ones."},
+		{
+			Name: rows.KeyRounding, Default: "fail", Values: []string{"fail", "warn"},
+			Doc: "What to do with a time that has nanoseconds: treat its record as a bad one, or cut them off and warn.",
+		},
 		{Name: prefixProperties + "*", Importance: connect.Low, Doc: "The properties of a new table."},
 		{
 			Name: keyInterval, Type: connect.KeyLong, Default: "60000", Validate: checkCommitInterval,

@@ -6,20 +6,13 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/connector/iceberg/rows"
 )
-
-// origin says where the change of a key was read.
-type origin struct {
-	// partition is -1 for a row that does not say, such as one that another program has written.
-	partition int32
-	// micros is the record's timestamp.
-	micros int64
-}
 
 // supersedes reports whether a change that was read later also comes later than an earlier change of its key. That is only in
 // doubt if the key is in two partitions.
-func (u *upserter) supersedes(later, earlier origin) (bool, error) {
-	if later.partition == earlier.partition || earlier.partition < 0 {
+func (u *upserter) supersedes(later, earlier rows.Origin) (bool, error) {
+	if later.Partition == earlier.Partition || earlier.Partition < 0 {
 		return true, nil
 	}
 
@@ -27,9 +20,9 @@ func (u *upserter) supersedes(later, earlier origin) (bool, error) {
 	name := slices.Collect(maps.Keys(t.topics))[0] // checkTopics allows no second one
 	sizes := append(slices.Clip(t.progress.sizes[name]), len(t.topics[name].Ends))
 
-	low, high := min(later.partition, earlier.partition), max(later.partition, earlier.partition)
+	low, high := min(later.Partition, earlier.Partition), max(later.Partition, earlier.Partition)
 	if isParent(sizes, int(low), int(high)) {
-		return later.partition == high, nil
+		return later.Partition == high, nil
 	}
 
 	if !u.acceptsDisorder {
@@ -44,7 +37,7 @@ func (u *upserter) supersedes(later, earlier origin) (bool, error) {
 		}
 		u.acceptsDisorder = true
 	}
-	return later.micros >= earlier.micros, nil
+	return later.Micros >= earlier.Micros, nil
 }
 
 // isParent reports whether a partition has got keys from another, when the topic grew to a multiple of its size. Producers take a

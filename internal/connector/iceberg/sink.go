@@ -89,10 +89,7 @@ func (s Sink) open(env connect.Env) (catalog.Catalog, error) {
 	if s.openCatalog != nil {
 		return s.openCatalog(env)
 	}
-
-	properties := env.Config.Prefixed(prefixCatalog)
-	properties["type"] = strings.ToLower(properties["type"])
-	return catalog.Open(env, properties)
+	return catalog.Open(env, env.Config.Prefixed(prefixCatalog))
 }
 
 // limits are the sizes that a task works with.

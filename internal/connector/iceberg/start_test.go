@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/iceberg/snapshot"
@@ -196,5 +197,25 @@ func FuzzProgress(f *testing.F) {
 		if err != nil || again.property() != p.property() || len(again.positions) != len(p.positions) {
 			t.Errorf("%s is read back as %+v (%v)", p.property(), again, err)
 		}
+	})
+}
+
+func TestAnIdleTaskNoticesThatTheCatalogHasLostACommit(t *testing.T) {
+	inBubble(t, 1, "delete", func(f *fixture) {
+		f.copyNumbers(1)
+		hint := f.load().Metadata.Location + "/metadata/version-hint.text"
+		before := f.get(f.load(), hint)
+
+		w, err := f.start()
+		f.must(err)
+		f.produce(0, nil, number(2))
+		f.must(w.drain())
+
+		f.must(f.load().Files.Put(f.Context(), hint, bytes.NewReader(before), int64(len(before))))
+		<-time.After(checkInterval)
+		f.wantError(w.flush(), "no longer has the records")
+
+		f.must(f.run())
+		f.wantRows("n=1", "n=2")
 	})
 }

@@ -44,6 +44,7 @@ type table struct {
 	buffer buffer
 	mode   mode
 	layout *layout
+	cuts   connect.Tally[string]
 
 	commits commits
 	upkeep  upkeep
@@ -160,6 +161,14 @@ func (t *table) adopt(current *catalog.Table, asOf time.Time) error {
 		return t.updateLayout()
 	}
 
+	// Without this, an idle task would never notice a catalog that has lost a commit which it had confirmed.
+	for name, owned := range t.partitions {
+		if at := p.at(name); at.next < owned.stored.next && at.topicID == owned.stored.topicID && at.restore == owned.stored.restore {
+			return fmt.Errorf("it no longer has the records of topic %s, partition %d from offset %d; the task starts again there",
+				name.Topic, name.Partition, at.next)
+		}
+	}
+
 	t.progress = p
 	m, err := t.storedMode()
 	switch {
@@ -195,7 +204,12 @@ func (t *table) updateLayout() error {
 		return nil
 	}
 
-	encoder, err := rows.NewEncoder(schema, spec, t.rowOptions(t.mode))
+	options := t.rowOptions(t.mode)
+	if options.Cut != nil {
+		options.Cut = t.countCut
+	}
+
+	encoder, err := rows.NewEncoder(schema, spec, options)
 	if err != nil {
 		return err
 	}
@@ -213,6 +227,10 @@ func (t *table) rowOptions(m mode) rows.Options {
 		VariableScale: int(t.env.Config.Int(rows.KeyVariableScale)),
 	}
 
+	if t.env.Config.String(rows.KeyRounding) == "warn" {
+		o.Cut = func(string) {} // only the layout's encoder stores records, so only that counts them
+	}
+
 	if t.Table != nil {
 		o.FixedSchema = !t.env.Config.Bool(keyEvolve)
 
@@ -222,6 +240,13 @@ func (t *table) rowOptions(m mode) rows.Options {
 		}
 	}
 	return o
+}
+
+func (t *table) countCut(column string) {
+	if count, warn := t.cuts.Add(column); warn {
+		t.env.Warn("a column rounds or cuts values", "event", "connect_values_rounded",
+			"table", t.name.String(), "column", column, "type", "microseconds", "count", count)
+	}
 }
 
 // put takes the first of some records. The others may belong to other tables.

@@ -110,3 +110,18 @@ func TestEachTopicHasItsOwnTable(t *testing.T) {
 		f.wantError(err, "would share the table")
 	})
 }
+
+func TestNanosecondsAreCutOffOnlyOnRequest(t *testing.T) {
+	inBubble(t, 1, "delete", func(f *fixture) {
+		schema := &connect.Schema{Type: connect.TypeStruct, Fields: []connect.Field{{Name: "at", Schema: connect.TimestampSchema()}}}
+		f.produce(0, nil, connect.NewStruct(schema).Set("at", time.Unix(1, 2999)))
+		f.wantError(f.run(), "klamm.rounded.values=warn")
+
+		f.config["klamm.rounded.values"] = "warn"
+		f.must(f.run())
+		f.wantRows("at=1000002")
+		if len(f.warnings) != 1 {
+			f.Errorf("the warnings are %q", f.warnings)
+		}
+	})
+}

@@ -29,7 +29,7 @@ type upserter struct {
 // pending is the last change of a key.
 type pending struct {
 	key    string
-	origin origin
+	origin rows.Origin
 	fileKey
 	// data is the row, or nil if the key is deleted.
 	data []byte
@@ -57,7 +57,7 @@ func (u *upserter) add(ctx context.Context, c *change) (err error) {
 		return encodingError(err)
 	}
 
-	from := origin{partition: c.Partition, micros: c.Timestamp.UnixMicro()}
+	from := rows.Origin{Partition: c.Partition, Micros: c.Timestamp.UnixMicro()}
 	earlier := u.changes[string(u.row.Key)]
 	if earlier != nil {
 		if wins, err := u.supersedes(from, earlier.origin); !wins {
@@ -76,7 +76,7 @@ func (u *upserter) add(ctx context.Context, c *change) (err error) {
 }
 
 // keep makes the encoded row the last change of its key, whose earlier one may be nil.
-func (u *upserter) keep(c *change, from origin, p *pending) {
+func (u *upserter) keep(c *change, from rows.Origin, p *pending) {
 	if p == nil {
 		p = &pending{key: string(u.row.Key)}
 		u.changes[p.key] = p

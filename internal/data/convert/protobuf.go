@@ -25,6 +25,8 @@ const (
 type protobufFormat struct {
 	scrub    mapping.Scrubber
 	defaults *connect.Defaults
+	// exact is set by KeepExact.
+	exact bool
 }
 
 func protobufPlugin() Plugin {

@@ -30,12 +30,16 @@ type protobufCodec struct {
 }
 
 func (f protobufFormat) compile(s schema.Schema) (codec, error) {
-	return &protobufCodec{
+	c := &protobufCodec{
 		protobufFormat: f,
 		registered:     s.(*protobuf.Schema),
 		messages:       map[protoreflect.MessageDescriptor]*protoMessage{},
 		precision:      time.Millisecond,
-	}, nil
+	}
+	if f.exact {
+		c.precision = time.Nanosecond
+	}
+	return c, nil
 }
 
 // Append implements codec.
@@ -247,6 +251,9 @@ func (c *protobufCodec) readElement(s *connect.Schema, f protoreflect.FieldDescr
 	case uint32:
 		return int64(v), nil
 	case uint64:
+		if c.exact {
+			return connect.Decimal{Unscaled: new(big.Int).SetUint64(v)}, nil
+		}
 		return int64(v), nil
 	case []byte:
 		return append([]byte{}, v...), nil

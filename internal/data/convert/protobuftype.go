@@ -107,6 +107,12 @@ func (c *protobufCodec) elementSchema(m *protoMessage, f protoreflect.FieldDescr
 	switch f.Kind() {
 	case protoreflect.MessageKind, protoreflect.GroupKind:
 		return c.messageSchema(m, f)
+	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
+		if c.exact {
+			s := connect.DecimalSchema(0)
+			s.Parameters[mapping.PrecisionKey] = "20"
+			return s, nil
+		}
 	case protoreflect.BoolKind:
 		t = connect.TypeBoolean
 	case protoreflect.StringKind, protoreflect.EnumKind:

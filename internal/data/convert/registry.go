@@ -130,7 +130,7 @@ func newRegistryConverter(
 		if err != nil {
 			return nil, err
 		}
-		return f.compile(parsed)
+		return c.format.compile(parsed)
 	})
 	return c, nil
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 	"sync"
 
 	ice "github.com/apache/iceberg-go"
@@ -62,7 +63,7 @@ func Open(env connect.Env, properties map[string]string) (Catalog, error) {
 		return nil, err
 	}
 
-	switch kind := properties[keyType]; kind {
+	switch strings.ToLower(properties[keyType]) {
 	case "", typeDefault:
 		if err := checkWarehouse(properties[warehouse.KeyWarehouse]); err != nil {
 			return nil, err

@@ -28,6 +28,7 @@ const (
 	keyURI           = "uri"
 	keyPrefix        = "prefix"
 	keyHeader        = "header."
+	keyTimeout       = "rest.client.socket-timeout-ms"
 	keyAuthType      = "rest.auth.type"
 	keyToken         = "token"
 	keyCredential    = "credential"
@@ -69,7 +70,7 @@ func Keys() []connect.Key {
 func Validate(config connect.Config) error {
 	problems := []error{refuseUnknown(config), warehouse.Validate(config)}
 
-	if config.String(warehouse.Prefix+keyType) == typeREST {
+	if strings.EqualFold(config.String(warehouse.Prefix+keyType), typeREST) {
 		problems = append(problems, validateREST(config))
 	} else {
 		problems = append(problems, validateDefault(config))
@@ -84,6 +85,8 @@ func restKeys() []connect.Key {
 		{Name: keyURI, Importance: connect.High, Doc: "The URL of a REST catalog, without /v1."},
 		{Name: keyPrefix, Importance: low, Doc: "What follows /v1 in the catalog's paths, unless the catalog says so itself."},
 		{Name: keyHeader + "*", Type: secret, Importance: low, Doc: "An HTTP header for each request to the catalog."},
+		{Name: keyTimeout, Type: connect.KeyInt, Importance: low, Validate: connect.AtLeast(1),
+			Doc: "How long a request to the catalog may take. If not set, it is a minute."},
 		{Name: keyAuthType, Values: []string{authNone, authBasic, authOAuth, authSigV4},
 			Doc: "How to authenticate to the catalog. If not set, the other keys show it."},
 
@@ -112,7 +115,7 @@ func tuningKeys() []connect.Key {
 	return prefixed(connect.NoEffect(
 		"cache-enabled", "cache.*", "clients", "io.manifest.*", "rest-metrics-reporting-enabled", "rest-page-size",
 		"rest.client.max-retries", "rest.client.max-connections", "rest.client.connections-per-route",
-		"rest.client.connection-timeout-ms", "rest.client.socket-timeout-ms", "snapshot-loading-mode",
+		"rest.client.connection-timeout-ms", "snapshot-loading-mode",
 		"token-refresh-enabled", "token-exchange-enabled", "token-expires-in-ms",
 	))
 }

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -74,8 +75,15 @@ func newRESTClient(env connect.Env, properties map[string]string) (*restClient, 
 		return nil, err
 	}
 
-	options := httpclient.Options{TLS: config, Proxy: proxy, ConnectTimeout: connectTimeout, Timeout: requestTimeout}
+	options := httpclient.Options{TLS: config, Proxy: proxy, ConnectTimeout: connectTimeout, Timeout: timeoutOf(properties)}
 	return &restClient{web: httpclient.New(options), uri: uri, properties: properties, header: headerOf(properties), login: login}, nil
+}
+
+func timeoutOf(properties map[string]string) time.Duration {
+	if millis, err := strconv.Atoi(properties[keyTimeout]); err == nil {
+		return time.Duration(millis) * time.Millisecond
+	}
+	return requestTimeout
 }
 
 func headerOf(properties map[string]string) http.Header {

@@ -70,9 +70,10 @@ func (fixedLogin) close() {}
 
 // oauthLogin gets tokens with the client credentials grant (RFC 6749, section 4.4).
 type oauthLogin struct {
-	grant clientcredentials.Config
-	web   *http.Client
-	token atomic.Pointer[oauth2.Token] // nil if there is none
+	grant   clientcredentials.Config
+	web     *http.Client
+	timeout time.Duration
+	token   atomic.Pointer[oauth2.Token] // nil if there is none
 }
 
 func newOAuthLogin(uri string, properties map[string]string, config *tls.Config) *oauthLogin {
@@ -97,7 +98,8 @@ func newOAuthLogin(uri string, properties map[string]string, config *tls.Config)
 			EndpointParams: parameters,
 			AuthStyle:      oauth2.AuthStyleInParams,
 		},
-		web: objectstore.NewHTTPClientWith(config.Clone()),
+		web:     objectstore.NewHTTPClientWith(config.Clone()),
+		timeout: timeoutOf(properties),
 	}
 
 	// The catalog's own endpoint may need them to find the tenant, as that of Polaris does.
@@ -133,7 +135,7 @@ func (l *oauthLogin) forget() bool {
 func (l *oauthLogin) close() { l.web.CloseIdleConnections() }
 
 func (l *oauthLogin) request(ctx context.Context) (*oauth2.Token, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, l.timeout)
 	defer cancel()
 
 	token, err := l.grant.Token(context.WithValue(ctx, oauth2.HTTPClient, l.web))

@@ -113,7 +113,7 @@ func BenchmarkRead(b *testing.B) {
 
 	for name, read := range map[string]func() error{
 		"rows": func() error { return tb.encoder.Read(f, f.Size(), func(int64, []byte) error { return nil }) },
-		"keys": func() error { return tb.encoder.Keys(f, f.Size(), func(int64, []byte, int32) error { return nil }) },
+		"keys": func() error { return tb.encoder.Keys(f, f.Size(), func(int64, []byte, Origin) error { return nil }) },
 	} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {

@@ -29,7 +29,7 @@ func (e *Encoder) putLeaf(c *column, s *connect.Schema, v any, at levels) error 
 	case kindDecimal:
 		return e.putDecimal(c, s, v, at)
 	case kindDate, kindTime, kindTimestamp, kindTimestampTz:
-		n, err := temporal(c, s, v)
+		n, err := e.temporalOrCut(c, s, v)
 		if err == nil {
 			e.putNumber(c, n, at)
 		}

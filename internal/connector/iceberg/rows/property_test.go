@@ -321,8 +321,8 @@ func checkFile(tb *table, g *generator, f writtenFile) {
 	wantEqual(tb, strings.Join(tb.read(merged, merged.Size()), "\n"), strings.Join(want, "\n"))
 
 	var keys []string
-	wantEqual(tb, tb.encoder.Keys(f, f.Size(), func(position int64, key []byte, partition int32) error {
-		wantEqual(tb, partition, f.inputs[position].Partition)
+	wantEqual(tb, tb.encoder.Keys(f, f.Size(), func(position int64, key []byte, from Origin) error {
+		wantEqual(tb, from.Partition, f.inputs[position].Partition)
 		keys = append(keys, string(key))
 		return nil
 	}), nil)

@@ -47,11 +47,19 @@ func (e *Encoder) ReadAt(file io.ReaderAt, size int64, sortedPositions []int64,
 	return r.readAt(sortedPositions, visit)
 }
 
-// Keys visits the [Row.Key] of every row of a data file, which is valid during the call, and its ColumnPartition or -1.
-func (e *Encoder) Keys(file io.ReaderAt, size int64, visit func(position int64, key []byte, partition int32) error) error {
+// Origin is what a row says about its record.
+type Origin struct {
+	// Partition is -1 if the row has none, as when another program has written it.
+	Partition int32
+	// Micros is the record's timestamp, or 0.
+	Micros int64
+}
+
+// Keys visits the [Row.Key] of every row of a data file, which is valid during the call.
+func (e *Encoder) Keys(file io.ReaderAt, size int64, visit func(position int64, key []byte, from Origin) error) error {
 	var columns []*column
 	for i, c := range e.root.children {
-		if i == e.metadata.partition || slices.Contains(e.keys, c) {
+		if i == e.metadata.partition || i == e.metadata.timestamp || slices.Contains(e.keys, c) {
 			columns = append(columns, c)
 		}
 	}
@@ -65,15 +73,24 @@ func (e *Encoder) Keys(file io.ReaderAt, size int64, visit func(position int64, 
 		row := cells{data: data}
 		key = appendKey(key[:0], e.options.Key, e.keys, row)
 
-		var cell format.Cell
-		if e.metadata.partition >= 0 {
-			row.first(e.root.children[e.metadata.partition], &cell)
-		}
-		if cell.Value == nil {
-			return visit(position, key, -1)
-		}
-		return visit(position, key, int32(numberOf(cell.Value)))
+		return visit(position, key, Origin{
+			Partition: int32(e.numberIn(row, e.metadata.partition, -1)),
+			Micros:    e.numberIn(row, e.metadata.timestamp, 0),
+		})
 	})
+}
+
+// numberIn returns the value of a top-level column, or ifNull. The index is -1 for a column that the table lacks.
+func (e *Encoder) numberIn(row cells, index int, ifNull int64) int64 {
+	var cell format.Cell
+	if index >= 0 {
+		row.first(e.root.children[index], &cell)
+	}
+
+	if cell.Value == nil {
+		return ifNull
+	}
+	return numberOf(cell.Value)
 }
 
 func (e *Encoder) open(file io.ReaderAt, size int64, columns []*column) (*reader, error) {

@@ -93,7 +93,7 @@ func TestLargeFileIsReadInFewRequests(t *testing.T) {
 	wantEqual(t, s.bytes < int(f.Size())/2, true)
 
 	s = &store{ReaderAt: f}
-	wantEqual(t, tb.encoder.Keys(s, f.Size(), func(int64, []byte, int32) error { return nil }), nil)
+	wantEqual(t, tb.encoder.Keys(s, f.Size(), func(int64, []byte, Origin) error { return nil }), nil)
 	wantEqual(t, s.bytes < int(f.Size())/3, true)
 
 	for failFrom := 1; failFrom <= 3; failFrom++ {

@@ -33,6 +33,8 @@ const (
 	KeyTypes = "klamm.iceberg.column.types"
 	// KeyVariableScale is the setting behind [Options.VariableScale].
 	KeyVariableScale = "klamm.parquet.variable.scale"
+	// KeyRounding is the setting behind [Options.Cut].
+	KeyRounding = "klamm.rounded.values"
 )
 
 // ErrEvolve means that a record fits only after [Evolve].
@@ -74,6 +76,8 @@ type Options struct {
 	Types map[string]string
 	// VariableScale is the scale of a new column for Debezium's decimals that each have their own.
 	VariableScale int
+	// Cut is called for each time whose nanoseconds are cut off. If it is nil, such a record is a bad one.
+	Cut func(column string)
 	// FixedSchema says that the schema will not evolve. A record then fits if its values do, whatever its schema
 	// declares, and an append's key is stored only if the table has ColumnKey.
 	FixedSchema bool

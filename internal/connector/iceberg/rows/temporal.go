@@ -20,6 +20,43 @@ const (
 	infiniteDays   = math.MaxInt32
 )
 
+// temporalOrCut is temporal for a value that may have nanoseconds, which Iceberg's format version 2 lacks.
+func (e *Encoder) temporalOrCut(c *column, s *connect.Schema, v any) (int64, error) {
+	n, err := temporal(c, s, v)
+	if err == nil {
+		return n, nil
+	}
+
+	n, cutErr := temporal(c, s, withoutNanos(s, v))
+	switch {
+	case cutErr != nil:
+		return 0, err
+	case e.options.Cut == nil:
+		return 0, c.errorf("the value has nanoseconds, and the column ends at microseconds; to cut them off, set %s=warn", KeyRounding)
+	}
+
+	e.options.Cut(c.field.Name)
+	return n, nil
+}
+
+// withoutNanos returns a time that ends at microseconds, and any other value as it is.
+func withoutNanos(s *connect.Schema, v any) any {
+	switch v := v.(type) {
+	case time.Time:
+		return v.Truncate(time.Microsecond)
+	case int64:
+		if logicalOf(s).unit == time.Nanosecond {
+			return v - (v%1000+1000)%1000
+		}
+	case string:
+		before, after, _ := strings.Cut(v, ".")
+		if digits := len(after) - len(strings.TrimLeft(after, "0123456789")); digits > 6 {
+			return before + "." + after[:6] + after[digits:]
+		}
+	}
+	return v
+}
+
 // temporal returns the days of a date column's value, or the microseconds of a time or a timestamp column's.
 func temporal(c *column, s *connect.Schema, v any) (int64, error) {
 	l := logicalOf(s)

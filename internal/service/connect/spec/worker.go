@@ -205,6 +205,11 @@ func (c *Connector) setConverters(own, worker connect.Config) (problems []*conne
 		return registry.Configure(class, props, false)
 	})
 	choose("header.converter", &c.Header, convert.ConfigureHeader)
+
+	if _, hasTypes := c.Plugin.(connect.TableKeeper); hasTypes {
+		convert.KeepExact(c.Key.Converter)
+		convert.KeepExact(c.Value.Converter)
+	}
 	return problems
 }
 
