@@ -17,6 +17,7 @@ var toolArguments = map[string]map[string]any{
 	"list_topic_groups":  {"name": "orders"},
 	"get_schema":         {"name": "notes-value"},
 	"describe_connector": {"name": "copy"},
+	"describe_table":     {"name": "default.orders"},
 	"get_key":            {"topic": "orders", "key": "k"},
 	"query":              {"sql": "SELECT * FROM orders"},
 }

@@ -47,6 +47,7 @@ var examples = map[string]string{
 	"ssl.client.auth":             "REQUIRED",
 	"ssl.client.authentication":   "REQUIRED",
 	"value.converter":             "org.apache.kafka.connect.storage.StringConverter",
+	"warehouse":                   "s3://lake/tables",
 }
 
 // members have what "*" may stand for, for the families that do not take ssl.keystore.location.

@@ -104,6 +104,10 @@ func describeView(ctx context.Context, sql *sqlclient.Client, name string) (sour
 	formats := map[string]Format{"JSON": JSON, "AVRO": Avro}
 	for _, row := range found {
 		switch row[0] {
+		case "type": // the declaration of a stream or a table may differ from its records
+			if row[1] != "MATERIALIZED VIEW" {
+				return source{}, nil
+			}
 		case "topic":
 			s.topic = row[1]
 		case "key format":

@@ -25,6 +25,8 @@ klamm team list
 klamm schema list
 klamm connect list
 klamm connect status copy
+klamm table list
+klamm table describe orders
 klamm job list
 klamm mirror list
 klamm backup list

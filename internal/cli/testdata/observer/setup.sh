@@ -37,6 +37,8 @@ consumer.override.group.id=copy
 END
 klamm acl grant bob --role consumer group:copy
 klamm connect create copy.properties
+mkdir -p files/lake
+klamm table create orders --format text --warehouse files/lake
 
 klamm sql "CREATE STREAM orders (note text) WITH (kafka_topic='orders', value_format='JSON');
   CREATE TYPE address AS STRUCT<city text>;
