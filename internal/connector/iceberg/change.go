@@ -25,6 +25,7 @@ const (
 type change struct {
 	operation operation
 	rows.Input
+	record *connect.Record
 	// isBacklog says that the record was in its partition when the task got that.
 	isBacklog bool
 }
@@ -43,7 +44,7 @@ type changeReader struct {
 
 // read sets c from a record. Its errors are those of a bad record.
 func (cr changeReader) read(r *connect.Record, upserts bool, c *change) error {
-	*c = change{Input: rows.Input{
+	*c = change{record: r, Input: rows.Input{
 		Schema:    r.ValueSchema,
 		Value:     r.Value,
 		KeySchema: r.KeySchema,

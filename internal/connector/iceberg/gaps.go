@@ -13,9 +13,9 @@ import (
 	"github.com/klamm/klamm/internal/data/unavailable"
 )
 
-// checkGaps fills the gaps of the encoded row from the key's pending change. Without one, the table must have the key, and the
+// checkGaps fills the gaps of the encoded row from a key's pending change. Without one, the table must have the key, and the
 // commit fills them. That is checked now, because only now can the record be rejected.
-func (u *upserter) checkGaps(ctx context.Context, c *change, earlier *pending) error {
+func (u *upserter) checkGaps(ctx context.Context, c *change, key []byte, earlier *pending) error {
 	missing := badRecord{unavailable.Error(c.Unavailable[0], "the table has no earlier row with its key")}
 
 	switch {
@@ -29,7 +29,7 @@ func (u *upserter) checkGaps(ctx context.Context, c *change, earlier *pending) e
 		return err
 	}
 
-	old, err := u.index.get(u.row.Key)
+	old, err := u.index.get(key)
 	if err == nil && old.file == nil {
 		return missing
 	}
@@ -82,6 +82,13 @@ func (u *upserter) fillFromTable(ctx context.Context, all []replacement) error {
 	for _, r := range all {
 		if !r.hasGaps {
 			continue
+		}
+
+		if r.movedFrom != "" {
+			var err error
+			if r.old, err = u.index.get([]byte(r.movedFrom)); err != nil {
+				return err
+			}
 		}
 		if r.old.file == nil {
 			return errors.New("another program has deleted a row whose values an update needs; the task starts again")

@@ -28,6 +28,9 @@ func (p *partition) advance(from, next int64) {
 	if p.first < 0 {
 		p.first = from
 	}
+	if m := p.openMove(); m != nil {
+		next = min(next, m.delete.Offset)
+	}
 	p.next = max(p.next, next)
 }
 

@@ -45,6 +45,7 @@ type table struct {
 	mode   mode
 	layout *layout
 	cuts   connect.Tally[string]
+	move   *move // may be nil
 
 	commits commits
 	upkeep  upkeep

@@ -223,6 +223,7 @@ func (t *task) Flush(ctx context.Context, next map[connect.TopicPartition]int64)
 
 	for name, offset := range next {
 		if p := t.partitions[name]; p != nil {
+			p.passMove(offset)
 			p.advance(offset, offset)
 		}
 	}

@@ -35,6 +35,8 @@ type pending struct {
 	data []byte
 	// hasGaps says that the row lacks values, which the table's row has.
 	hasGaps bool
+	// movedFrom is the key of that row, if an update has changed the key since.
+	movedFrom string
 	// isBacklog says that the record was in the topic before the task began.
 	isBacklog bool
 }
@@ -58,6 +60,13 @@ func (u *upserter) add(ctx context.Context, c *change) (err error) {
 	}
 
 	from := rows.Origin{Partition: c.Partition, Micros: c.Timestamp.UnixMicro()}
+	if u.holdsBack(c, from) {
+		return nil
+	}
+	if u.takesOldRow(c) {
+		return u.keepMoved(ctx, c, from)
+	}
+
 	earlier := u.changes[string(u.row.Key)]
 	if earlier != nil {
 		if wins, err := u.supersedes(from, earlier.origin); !wins {
@@ -66,7 +75,7 @@ func (u *upserter) add(ctx context.Context, c *change) (err error) {
 	}
 
 	if u.row.HasGaps {
-		if err := u.checkGaps(ctx, c, earlier); err != nil {
+		if err := u.checkGaps(ctx, c, u.row.Key, earlier); err != nil {
 			return err
 		}
 	}
@@ -102,6 +111,7 @@ func (u *upserter) truncate(c *change) error {
 
 	u.reset()
 	u.truncates = true
+	u.table.move = nil
 	return nil
 }
 
