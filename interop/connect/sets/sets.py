@@ -62,7 +62,7 @@ def crash_on_s3(node: Node, page: str) -> None:
 
 def main(parts: list[str]) -> None:
     work = new_work_dir("sets")
-    page = read_guide("docs/build/iceberg.md", {8081: REGISTRY, 8181: CATALOG})
+    page = read_guide("docs/build/iceberg-java.md", {8081: REGISTRY, 8181: CATALOG})
 
     with closing(Node(work)) as node:
         check("guide", node.start, partial(follow_guide, work, page))

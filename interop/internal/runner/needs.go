@@ -98,6 +98,15 @@ var (
 	}
 	minIO  = &need{name: "MinIO", requires: []*need{micromamba}, download: "interop/internal/stores install minio"}
 	hadoop = &need{name: "Hadoop", requires: []*need{maven}, download: "interop/internal/stores install hdfs"}
+
+	// Spark 4.1 does not run on Java 25.
+	spark = &need{
+		name:     "Spark with Java 17",
+		requires: []*need{venv, maven},
+		probe:    "ls /usr/lib/jvm/java-17-openjdk-*/bin/java",
+		packages: []string{"openjdk-17-jre-headless"},
+		download: "SPARK=true interop/connect/tables/suite install",
+	}
 )
 
 // checkNeeds are what the other steps of CI need, by the names that interop/install takes.

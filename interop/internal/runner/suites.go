@@ -372,6 +372,13 @@ var suites = []suite{
 		short: []string{"RECORDS=10000", "ROUNDS=1", "OUTAGE=1s", "SHORT=true", "STORES=minio"},
 		long:  []string{"RECORDS=300000", "ROUNDS=3", "OUTAGE=8s"},
 	},
+	{
+		name: "tables", folder: "connect/tables", seconds: 45, klammOnly: true,
+		needs:     []*need{postgres, psql, clientsOf("connect/tables", venv)},
+		longNeeds: []*need{spark, npm},
+		wants:     []want{optional(minIO, "s3")},
+		long:      []string{"SPARK=true", "ROUNDS=3", "PARTS=guide appends partitions s3 azure logins upserts workers shared"},
+	},
 
 	{
 		name: "sql", folder: "sql/server", seconds: 25, klammOnly: true,
