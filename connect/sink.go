@@ -31,6 +31,20 @@ type SinkEnv struct {
 	FindRestore func(ctx context.Context, partition TopicPartition) (Restore, error)
 	// FindTopic may be nil, so call [SinkEnv.Topic] instead.
 	FindTopic func(ctx context.Context, name string) (Topic, error)
+	// Cluster is nil outside a worker.
+	Cluster Cluster
+}
+
+// Cluster reads what another sink has left in the cluster of a task's topics, so that the task can continue that sink's work.
+// It uses the rights of the task's consumer, and connects for each call.
+type Cluster interface {
+	// Group returns the name of the task's consumer group.
+	Group() string
+	// Offsets returns the committed offsets of a group. One that does not exist has none.
+	Offsets(ctx context.Context, group string) (map[TopicPartition]int64, error)
+	// Read passes the values of a topic's committed records to each, up to at least its present end. Partitions that from
+	// lacks are read from their beginning. The error wraps fs.ErrNotExist if the topic or one of those offsets does not exist.
+	Read(ctx context.Context, topic string, from map[int32]int64, each func(value []byte)) error
 }
 
 // Topic describes a topic that the task reads, which is named as in [Record.Origin]. It asks the cluster each time, so do not

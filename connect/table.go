@@ -48,6 +48,9 @@ type Table struct {
 	PartitionBy []string
 	// Next has the first offset that the table lacks, for each partition that it has a record of or has passed.
 	Next map[TopicPartition]int64
+	// ControlOffsets says how far Apache's sink had read the partitions of its control topic at its last commit. A key is that
+	// topic and the sink's group, with a period between them.
+	ControlOffsets map[string]map[int32]int64
 
 	// Rows is the number of rows, without the deleted ones.
 	Rows                   int64

@@ -2,6 +2,7 @@ package iceberg
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -42,7 +43,7 @@ func (s Sink) LoadTable(ctx context.Context, env connect.Env, name connect.Table
 	}
 
 	describeColumns(t.Metadata, described)
-	if err := describeProgress(t.Metadata, described); err != nil {
+	if err := errors.Join(describeProgress(t.Metadata, described), describeControlOffsets(t.Metadata, described)); err != nil {
 		return nil, fmt.Errorf("table %s: %w", name, err)
 	}
 	return described, describeFiles(ctx, t, described)

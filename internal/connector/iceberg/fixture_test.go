@@ -37,6 +37,7 @@ type fixture struct {
 
 	topic   connect.Topic
 	restore connect.Restore
+	cluster connect.Cluster
 	// logs has the records of each partition. A zero Topic stands for a transaction's marker.
 	logs   [][]connect.Record
 	groups map[int32]committedOffset
@@ -189,6 +190,7 @@ func (f *fixture) open() *worker {
 
 	opened, err := f.sink(f.store).OpenSink(f.Context(), connect.SinkEnv{
 		Env:         f.env(),
+		Cluster:     f.cluster,
 		FindTopic:   f.describeTopic,
 		FindRestore: func(context.Context, connect.TopicPartition) (connect.Restore, error) { return f.restore, nil },
 		Reject: func(r connect.Record, reason error) error {

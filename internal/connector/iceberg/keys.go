@@ -83,6 +83,10 @@ func keys() []connect.Key {
 			Name: rows.KeyVariableScale, Type: connect.KeyInt, Default: "9", Importance: connect.Low, Validate: checkScale,
 			Doc: "The scale of a column for Debezium's decimals that each have their own.",
 		},
+		{
+			Name: keyControlTopic, Default: defaultControlTopic, Importance: connect.Low,
+			Doc: "The control topic of Apache's sink, which is read before a table of that sink is continued.",
+		},
 
 		onlyInJava(prefixCatalog+"catalog-impl", "", "set "+prefixCatalog+"type=rest, with the catalog's REST endpoint"),
 		onlyInJava("iceberg.tables.dynamic-enabled", "false", routing),
@@ -92,14 +96,14 @@ func keys() []connect.Key {
 		onlyInJava("iceberg.hadoop-conf-dir", "", "use the keys after "+prefixCatalog),
 	}, connect.NoEffect(
 		// New columns are always optional, and there is no coordinator.
-		"iceberg.tables.schema-force-optional", "iceberg.catalog", "iceberg.kafka.*", "iceberg.control.topic",
+		"iceberg.tables.schema-force-optional", "iceberg.catalog", "iceberg.kafka.*",
 		"iceberg.control.group-id-prefix", "iceberg.control.commit.timeout-ms", "iceberg.control.commit.threads",
 		"iceberg.coordinator.transactional.prefix",
 	))
 }
 
 func notBuiltIn(remedy string) error {
-	return fmt.Errorf("%w; %s, or install Apache's sink with klamm connect plugins add iceberg", connect.ErrNotBuiltIn, remedy)
+	return fmt.Errorf("%w; %s", connect.ErrNotBuiltIn, remedy)
 }
 
 func checkCatalogType(value string) error {

@@ -21,6 +21,8 @@ type partition struct {
 	first int64
 	// backlogEnd is the partition's end when it was assigned.
 	backlogEnd int64
+	// inherited is the offset up to which Apache's sink has added records after the stored position, or 0.
+	inherited int64
 }
 
 // advance notes that the task has handled the records from one offset up to another.
@@ -36,6 +38,9 @@ func (p *partition) advance(from, next int64) {
 
 // isAhead reports whether the table lacks the partition's position.
 func (p *partition) isAhead() bool { return p.next >= 0 && p.position != p.stored }
+
+// isInherited reports whether only the group knows how far Apache's sink has come. Its offset must then stay, without a note.
+func (p *partition) isInherited() bool { return p.inherited > max(p.stored.next, 0) }
 
 // groupOffset is what the task's group has committed for a partition.
 type groupOffset struct {
@@ -56,6 +61,10 @@ func newPartition(ctx context.Context, env connect.SinkEnv, t *table, name conne
 		return nil, err
 	}
 
+	if err := t.takeOver(ctx, group); err != nil {
+		return nil, t.wrap(err)
+	}
+
 	stored := t.progress.at(name)
 	isStored := stored.next >= 0
 	p := &partition{
@@ -71,6 +80,11 @@ func newPartition(ctx context.Context, env connect.SinkEnv, t *table, name conne
 	case isStored && stored.topicID == topic.ID:
 		p.first = t.progress.first[name]
 		p.next, err = continueAfter(env, t, name.Topic, stored, restore)
+
+		// The connector may have run in Java in between, whose offsets have no note.
+		if t.handOver.sharesGroup && group != nil && group.tableUUID == "" && stored.restore == restore.ID && group.next > p.next {
+			p.next, p.inherited = group.next, group.next
+		}
 		return p, err
 
 	case isStored:

@@ -47,7 +47,7 @@ func checkUndefined(name, value string) (used bool, err error) {
 		return true, checkTableKey(name, value)
 	}
 	if strings.HasPrefix(name, "iceberg.") {
-		return false, errors.New("the built-in sink does not know this key; remove it, or set klamm.runtime=java for Apache's sink")
+		return false, errors.New("the built-in sink does not know this key; correct its name, or remove it")
 	}
 
 	return connecttls.RefuseDemands(name, value)

@@ -47,8 +47,9 @@ type table struct {
 	cuts   connect.Tally[string]
 	move   *move // may be nil
 
-	commits commits
-	upkeep  upkeep
+	commits  commits
+	handOver handOver
+	upkeep   upkeep
 }
 
 // buffer has the changes that are not committed yet.

@@ -243,7 +243,7 @@ func (t *task) Flush(ctx context.Context, next map[connect.TopicPartition]int64)
 	for name, p := range t.partitions {
 		if p.next >= 0 && (!p.isAhead() || p.table.buffer == nil) {
 			stored[name] = p.next
-		} else if p.stored.topicID == p.topicID && p.stored.restore == p.restore && p.stored.next >= 0 {
+		} else if p.stored.topicID == p.topicID && p.stored.restore == p.restore && p.stored.next >= 0 && !p.isInherited() {
 			stored[name] = p.stored.next
 		}
 	}
@@ -279,7 +279,9 @@ func (t *task) Forget(name connect.TopicPartition) { delete(t.groups, name) }
 // Note implements connect.Verifier. A partition that could not be assigned keeps its note, so that the next start stops there too.
 func (t *task) Note(name connect.TopicPartition) string {
 	var uuid string
-	if p := t.partitions[name]; p != nil {
+	if p := t.partitions[name]; p != nil && p.isInherited() {
+		return ""
+	} else if p != nil {
 		uuid = p.table.uuid()
 	} else if group := t.groups[name]; group != nil {
 		uuid = group.tableUUID

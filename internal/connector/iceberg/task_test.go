@@ -72,7 +72,7 @@ func TestKeysOfApachesSinkAreCarriedOutOrRefused(t *testing.T) {
 		"iceberg.table.a.b.partition-by=day(":         "partition",
 		"iceberg.table.a.b.commit-branch=x":           "does not know this key",
 		"iceberg.tables.write-props.write.format=x":   "does not know this key",
-		"iceberg.catalog.type=hive":                   "plugins add iceberg",
+		"iceberg.catalog.type=hive":                   "use klamm or rest",
 		"iceberg.tables=a.b,a.c":                      "a connector for each table",
 		"iceberg.tables=orders":                       "NAMESPACE.TABLE",
 		"iceberg.tables.route-field=kind":             "its own table",
