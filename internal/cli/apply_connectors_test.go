@@ -93,7 +93,7 @@ func TestApplyNamesTheSetThatAConnectorNeeds(t *testing.T) {
 
 	c.apply(app.ExitFailed, `connectors:
   lake:
-    config: {connector.class: org.apache.iceberg.connect.IcebergSinkConnector, topics: orders}
+    config: {connector.class: org.apache.iceberg.connect.IcebergSinkConnector, topics: orders, iceberg.catalog.type: hadoop}
 `, "", "klamm connect plugins add iceberg")
 }
 

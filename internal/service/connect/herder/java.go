@@ -120,12 +120,24 @@ func javaOffsets(ctx context.Context, worker *java.Worker, name string) ([]store
 // runInJava is the job of a connector that runs in Java. It keeps the copy for Java's workers up to date, and relays their
 // statuses to the health checks and the metrics.
 func (r *runner) runInJava(ctx context.Context) error {
-	worker := r.h.java.Load()
-
-	for first := true; first || client.Sleep(ctx, tick); first = false {
+	worker, guard := r.h.java.Load(), r.newControlGuard()
+	current := func() store.Connector {
 		c := r.connector
 		c.Tasks = nil
+		c.Runtime.Control = r.h.configs.Snapshot()[c.Name].Runtime.Control
+		return c
+	}
 
+	for first := true; first || client.Sleep(ctx, tick); first = false {
+		// This comes first, so that Java's workers never start a connector that has to be held. Later, the report shows an
+		// outage, and the next tick tries again.
+		if guard != nil {
+			if err := guard.check(ctx, current()); err != nil && first {
+				return err
+			}
+		}
+
+		c := current()
 		if first || !worker.IsAligned(c) {
 			if err := r.handOver(ctx, worker); err != nil {
 				return err

@@ -1,6 +1,7 @@
 package herder
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/service/connect/java"
+	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
 )
 
@@ -88,6 +90,10 @@ func (h *Herder) place(ctx context.Context, name string, next edit) (p placement
 		p.runtime, err = validation.Runtime, validation.Err()
 
 		stored := snapshot[name]
+		if spec.IsIcebergSink(p.config) {
+			p.runtime.Control = stored.Runtime.Control
+		}
+
 		moves := stored.Runtime.Name == store.RuntimeKlamm || ranHere(stored)
 		p.runtime.Moved = moves || stored.Runtime.Moved && !maps.Equal(stored.Config, p.config)
 
@@ -114,7 +120,8 @@ func (p placement) covers(stored store.Connector, config map[string]string) erro
 // ValidateInJava has Java's worker check a configuration. It returns nil if the connector does not need Java. What can be
 // refused without a JVM is an error that joins a *connect.KeyError for each problem.
 func (h *Herder) ValidateInJava(ctx context.Context, config map[string]string) (v *java.Validation, err error) {
-	reason, err := h.o.Worker.JavaReason(config)
+	previous := h.previous(config)
+	reason, err := h.o.Worker.JavaReasonAfter(previous, config)
 	if reason == "" {
 		return nil, err
 	}
@@ -123,7 +130,7 @@ func (h *Herder) ValidateInJava(ctx context.Context, config map[string]string) (
 	if err := admitToJava(ctx, reason); err != nil {
 		return nil, err
 	}
-	if err := h.o.Worker.CheckForJava(config); err != nil {
+	if err := cmp.Or(h.o.Worker.CheckForJava(config), h.o.Worker.CheckApacheSink(previous, config)); err != nil {
 		return nil, err
 	}
 
@@ -145,6 +152,20 @@ func (h *Herder) ValidateInJava(ctx context.Context, config map[string]string) (
 	return v, nil
 }
 
+// previous returns the connector that a configuration replaces, or zero.
+func (h *Herder) previous(config map[string]string) store.Connector {
+	stored, exists := h.configs.Snapshot()[config["name"]]
+	switch {
+	case exists && stored.Runtime.Name == "" && ranHere(stored):
+		stored.Runtime.Name = store.RuntimeKlamm
+	case !exists && h.o.Mode == Standalone && h.o.Worker.SuitsApacheSink(config):
+		// A standalone worker stores nothing, so its file may have run in Java until this start.
+		stored.Config = config
+	}
+
+	return stored
+}
+
 // ranHere reports whether Klamm's worker has made the tasks of a connector.
 func ranHere(c store.Connector) bool { return len(c.Tasks) > 0 && isTaskOf(c.Config, c.Tasks[0]) }
 
@@ -155,7 +176,7 @@ func (h *Herder) adopt(ctx context.Context, c store.Connector) (bool, error) {
 		return false, nil
 	}
 
-	reason, err := h.o.Worker.JavaReason(c.Config)
+	reason, err := h.o.Worker.JavaReasonAfter(c, c.Config)
 	if reason == "" {
 		return false, err
 	}

@@ -80,8 +80,13 @@ func (w *Worker) Align(ctx context.Context, name string) error {
 	return err
 }
 
+// translate returns a connector as Java's workers get it.
 func (w *Worker) translate(c store.Connector) store.Connector {
 	c.Config = w.o.Spec.ForJava(c.Config)
+	if c.Runtime.Control.Problem != "" {
+		c.Target = store.Stopped
+	}
+
 	return c
 }
 

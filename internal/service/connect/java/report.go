@@ -83,6 +83,10 @@ func (v view) judge(c store.Connector, task int, jvm jvmState) store.Status {
 		s.State, s.Trace = store.StateFailed, v.err.Error()
 	case v.err != nil:
 		s.State, s.Trace = store.StateUnassigned, "its state is unknown: "+v.err.Error()
+	case c.Runtime.Control.Problem != "" && c.Target == store.Started:
+		s.State, s.Trace = store.StateFailed, c.Runtime.Control.Problem
+	case c.Runtime.Control.Problem != "" && c.Target == store.Paused:
+		s.State, s.Trace = store.StatePaused, ""
 	case v.isolation.holds(c.Name) && c.Target == cmp.Or(v.isolation.Guilty[c.Name].Target, store.Started):
 		s.State, s.Trace = v.isolation.explain(c.Name)
 	case v.isolation.holds(c.Name) && c.Target != store.Started:

@@ -181,7 +181,7 @@ func (a *API) Validate(ctx context.Context, config map[string]string) (v *Valida
 // Warnings says what is known not to work between a connector's plugin and its settings, or this release of Java's worker.
 func (a *API) Warnings(config map[string]string) []string {
 	class := a.classOf(config)
-	return slices.Concat(a.installed.Index.Warnings(class), spec.JavaWarnings(class, config))
+	return slices.Concat(a.installed.Index.Warnings(class), a.spec.JavaWarnings(config))
 }
 
 // WithTemporary calls f with a JVM of its own, which joins no group and writes nothing. It needs a broker.

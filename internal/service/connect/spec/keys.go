@@ -27,8 +27,8 @@ func CommonKeys(c connect.Connector) []connect.Key {
 			Doc: "The most tasks that the connector may run.",
 		},
 		{
-			Name: KeyRuntime, Default: "auto", Values: []string{"auto", store.RuntimeJava},
-			Doc: "With java, a Java plugin runs the connector even if Klamm has everything that it needs.",
+			Name: KeyRuntime, Default: "auto", Values: []string{"auto", store.RuntimeJava, store.RuntimeKlamm},
+			Doc: "With java, a Java plugin runs the connector even if Klamm has everything that it needs. With klamm, none does.",
 		},
 		{Name: "tasks.max.enforce", Type: connect.KeyBoolean, Default: "true", Doc: "Has no effect: tasks.max is always enforced."},
 		{Name: "key.converter", Type: connect.KeyClass, Doc: "The format of keys in Kafka. By default, the worker's."},

@@ -3,6 +3,7 @@ package spec
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/service/connect/install"
@@ -42,8 +43,14 @@ func remedyInJava(class Class) string {
 func (w *Worker) suggestPlugin(raw map[string]string, problems []*connect.KeyError) {
 	key, _ := w.findLack(raw)
 	for _, p := range problems {
-		if key != "" && p.Key == key && !w.suggestSet(raw, p) {
+		switch {
+		case key == "" || p.Key != key || w.suggestSet(raw, p):
+		case !IsIcebergSink(raw) || !strings.HasPrefix(key, "iceberg."):
 			p.Reason += ". To use a Java plugin instead, run: " + addPlugin
+		case w.hasApacheSink(): // so the connector has used the built-in sink so far
+			p.Reason += ". To move to Apache's sink, set " + KeyRuntime + "=java"
+		default:
+			p.Reason += ". To use Apache's sink instead, run: " + AddCommand(icebergSink)
 		}
 	}
 }

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// KeyRuntime is the key with which a connector asks for Java.
+	// KeyRuntime is the key with which a connector chooses between Java and this binary.
 	KeyRuntime = "klamm.runtime"
 
 	keyClass = "connector.class"
@@ -74,6 +74,10 @@ func (w *Worker) ForJava(raw map[string]string) map[string]string {
 		config["topics.regex"] = w.patternForJava(pattern)
 	}
 
+	if IsIcebergSink(raw) {
+		adjustForApacheSink(config)
+	}
+
 	for _, class := range w.Classes(raw) {
 		if raw[class.Key] != "" {
 			config[class.Key] = class.Name
@@ -86,12 +90,20 @@ func (w *Worker) ForJava(raw map[string]string) map[string]string {
 // JavaReason returns why a connector has to run in Java, or "" if it is for Parse to accept or refuse. Its error joins a
 // *connect.KeyError for each thing that Java's worker would lack.
 func (w *Worker) JavaReason(raw map[string]string) (string, error) {
+	return w.JavaReasonAfter(store.Connector{}, raw)
+}
+
+// JavaReasonAfter is JavaReason for a configuration that replaces that of a stored connector.
+func (w *Worker) JavaReasonAfter(stored store.Connector, raw map[string]string) (string, error) {
 	if checkKeyCount(raw) != nil || strings.TrimSpace(raw[keyClass]) == "" {
 		return "", nil
 	}
 
 	key, reason := w.findLack(raw)
-	if reason == "" {
+	switch kept := keptRuntime(stored, raw); {
+	case kept == store.RuntimeJava:
+		key, reason = KeyRuntime, cmp.Or(reason, "it has used Apache's sink so far, and lacks "+KeyRuntime+"=klamm")
+	case kept == store.RuntimeKlamm, reason == "":
 		return "", nil
 	}
 
@@ -110,6 +122,10 @@ func (w *Worker) JavaReason(raw map[string]string) (string, error) {
 		case installed.Index.Has(class.Name):
 		case class.Key == key: // nobody has it, so it may be misspelt, and Parse lists the choices
 			return "", nil
+		case class.Name == icebergSink && strings.HasPrefix(key, "iceberg."): // Parse says what is wrong with the key
+			return "", nil
+		case class.Name == icebergSink && key == KeyRuntime: // its set also brings Java's worker
+			return "", refuse(class.Key, "no Java plugin has its class; "+remedyInJava(class))
 		default:
 			problem := fmt.Sprintf("no Java plugin has the %s %s; %s", class.noun, class.Name, remedyInJava(class))
 			missing = append(missing, refuse(class.Key, problem))
@@ -189,8 +205,11 @@ func unusableProvider(providers *properties.Providers, value string) string {
 
 // findLack returns the first key that keeps this binary from running a connector, and why. Both are empty if there is none.
 func (w *Worker) findLack(raw map[string]string) (key, reason string) {
-	if strings.EqualFold(strings.TrimSpace(raw[KeyRuntime]), store.RuntimeJava) {
+	switch {
+	case AsksFor(raw, store.RuntimeJava):
 		return KeyRuntime, KeyRuntime + " says so"
+	case AsksFor(raw, store.RuntimeKlamm):
+		return "", ""
 	}
 
 	for _, class := range w.Classes(raw) {
@@ -238,6 +257,10 @@ func (w *Worker) findUnknownValue(raw map[string]string) (key, reason string) {
 	}
 
 	values, _ := w.newConnector(raw).resolve(raw) // Parse reports the problems
+	if key := findRefusedKey(plugin, values); key != "" {
+		return key, "Klamm's own connector does not support its " + key
+	}
+
 	for _, key := range plugin.Definition().Keys {
 		value := strings.TrimSpace(values[key.Name])
 		if key.Validate == nil || value == "" {

@@ -13,8 +13,6 @@ import (
 // maxTypos is the most letters in which a misspelt key differs from the intended one.
 const maxTypos = 2
 
-const icebergSink = "org.apache.iceberg.connect.IcebergSinkConnector"
-
 // ShownWarnings returns Warnings without passwords and the values of config providers.
 func (c *Connector) ShownWarnings() []string {
 	shown := []string{}
@@ -22,29 +20,6 @@ func (c *Connector) ShownWarnings() []string {
 		shown = append(shown, c.scrubber.Scrub(warning))
 	}
 	return shown
-}
-
-// JavaWarnings returns a warning for each setting with which a Java connector of some class is known to lose or change records.
-func JavaWarnings(class string, raw map[string]string) (warnings []string) {
-	if !Names(class, icebergSink) {
-		return nil
-	}
-	is := func(key, value string) bool { return strings.EqualFold(strings.TrimSpace(raw[key]), value) }
-
-	// A task commits its offsets when it announces its files in the control topic. A coordinator that starts without an
-	// offset of its own begins at the end of that topic, and so never adds those files to the table.
-	const reset = "iceberg.kafka.auto.offset.reset"
-	if is(reset, "") {
-		warnings = append(warnings, "Iceberg's sink can lose records if it stops before its first commit; set "+reset+"=earliest")
-	}
-
-	const create, evolve = "iceberg.tables.auto-create-enabled", "iceberg.tables.evolve-schema-enabled"
-	if is("value.converter.schemas.enable", "false") && (is(create, "true") || is(evolve, "true")) {
-		warnings = append(warnings, "without a schema, Iceberg's sink gives a column the type of its first value, "+
-			"so after 10 it stores 10.99 as 10; create the table yourself, and turn off "+create+" and "+evolve)
-	}
-
-	return warnings
 }
 
 // unknownKey returns the warning about a key that none of keys defines.

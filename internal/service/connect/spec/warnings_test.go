@@ -69,32 +69,3 @@ func TestASinkLeavesItsGroupAsSoonAsItsWorkerDoes(t *testing.T) {
 		}
 	}
 }
-
-func TestIcebergsSinkIsWarnedOfItsDefaultOnly(t *testing.T) {
-	const key = "iceberg.kafka.auto.offset.reset"
-	if got := JavaWarnings("IcebergSink", nil); len(got) != 1 || !strings.Contains(got[0], key+"=earliest") {
-		t.Errorf("the default gives %q", got)
-	}
-	if got := append(JavaWarnings(icebergSink, map[string]string{key: "latest"}), JavaWarnings("Other", nil)...); got != nil {
-		t.Errorf("a choice, or another connector, gives %q", got)
-	}
-}
-
-func TestIcebergsSinkIsWarnedOfColumnsThatItInfers(t *testing.T) {
-	for _, key := range []string{"iceberg.tables.auto-create-enabled", "iceberg.tables.evolve-schema-enabled"} {
-		raw := map[string]string{"iceberg.kafka.auto.offset.reset": "earliest", key: "true"}
-		if got := JavaWarnings(icebergSink, raw); got != nil {
-			t.Errorf("%s with schemas gives %q", key, got)
-		}
-
-		raw["value.converter.schemas.enable"] = "false"
-		if got := JavaWarnings(icebergSink, raw); len(got) != 1 || !strings.Contains(got[0], "create the table yourself") {
-			t.Errorf("%s without schemas gives %q", key, got)
-		}
-
-		raw[key] = "false"
-		if got := JavaWarnings(icebergSink, raw); got != nil {
-			t.Errorf("a table of one's own gives %q", got)
-		}
-	}
-}

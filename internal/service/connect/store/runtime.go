@@ -21,6 +21,19 @@ type Runtime struct {
 	Passwords []string `json:"passwords,omitempty"`
 	// Moved says that the connector has come from Klamm, and that no user has confirmed that yet.
 	Moved bool `json:"moved,omitempty"`
+	// Control is zero except for Apache's Iceberg sink.
+	Control ControlTopic `json:"control_topic_v1,omitzero"`
+}
+
+// ControlTopic identifies the topic whose offsets the tables of Apache's Iceberg sink remember.
+type ControlTopic struct {
+	// Name is the topic's name, and ID its id, which is empty until it exists.
+	Name string `json:"name"`
+	ID   string `json:"id,omitempty"`
+	// History is what incarnation.Info.History has returned for its cluster.
+	History string `json:"history,omitempty"`
+	// Problem says why the sink is kept from running, or is empty.
+	Problem string `json:"problem,omitempty"`
 }
 
 // InJava reports whether Java's worker runs the connector.
