@@ -4,6 +4,7 @@ import sys
 from contextlib import closing
 from functools import partial
 
+from apache import check_apache_sink
 from crashes import Crashes
 from guide import follow_guide, read_guide
 from harness import KLAMM, Failure, Server, check, new_work_dir, run, until
@@ -72,6 +73,8 @@ def main(parts: list[str]) -> None:
             check("avro", partial(copy_versions, Sink(node, page, "versions")))
         run(KLAMM, "connect", "delete", "lake", "-y")
 
+        if "apache" in parts:
+            check_apache_sink(node)
         if "kills" in parts:
             Crashes(json_sink(node, page, "kills"), SEED).run(ROUNDS)
         if "s3" in parts:

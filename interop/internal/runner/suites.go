@@ -304,7 +304,7 @@ var suites = []suite{
 	{
 		name: "plugin-sets", folder: "connect/sets", seconds: 45, klammOnly: true,
 		needs: []*need{java, clientsOf("connect/sets", venv)},
-		wants: []want{optional(micromamba, "s3", "mongodb")},
+		wants: []want{optional(micromamba, "apache", "s3", "mongodb")},
 		short: []string{"PARTS=guide avro"},
 		long:  []string{"ROUNDS=3"},
 	},
