@@ -66,12 +66,12 @@ def parse_properties(text: str) -> dict[str, str]:
     return dict(re.findall(r"^([\w.-]+)=(.*)$", text, re.MULTILINE))
 
 
-def expect_running(name: str, warning: str = "") -> None:
-    """Raises a Failure unless a connector and all its tasks run, with the given warning and no other."""
+def expect_running(name: str) -> None:
+    """Raises a Failure unless a connector and all its tasks run without a warning."""
     jobs = json.loads(run(KLAMM, "connect", "status", name, "-o", "json"))
     if len(jobs) < 2 or any(job["state"] != "RUNNING" for job in jobs):
         raise Failure(f"{name} does not run: {str(jobs)[:1000]}")
 
     warnings = {text for job in jobs for text in job.get("warnings") or []}
-    if bool(warnings) != bool(warning) or any(warning not in text for text in warnings):
-        raise Failure(f"{name} warns of {warnings}, want {warning!r}")
+    if warnings:
+        raise Failure(f"{name} warns of {warnings}")

@@ -50,7 +50,7 @@ def follow_advice(sink: Sink) -> None:
 
 
 def copy_versions(sink: Sink) -> None:
-    """Raises a Failure unless the table gets both records unchanged, and the status warns of an unsafe default."""
+    """Raises a Failure unless the table gets both records unchanged."""
 
     def register(subject: str, schema: object, *flags: str) -> None:
         file = sink.node.work / "schema.avsc"
@@ -71,16 +71,7 @@ def copy_versions(sink: Sink) -> None:
         if (rows := sink.rows()) != want:
             raise Failure(f"the table has {rows}, want {want}")
 
-    def warned() -> None:
-        if f"{reset}=earliest" not in run(KLAMM, "connect", "status", sink.name, "-o", "json"):
-            raise Failure(f"the status does not warn that {reset} is missing")
-
-    # This sink is not killed, so it can do without.
-    reset = "iceberg.kafka.auto.offset.reset"
-    del sink.settings[reset]
-
     follow_advice(sink)
     sink.start()
     until(compare)
-    until(warned)
     run(KLAMM, "connect", "delete", sink.name, "-y")

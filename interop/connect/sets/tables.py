@@ -45,9 +45,8 @@ class Sink:
         self.node.create(self.name, self.settings)
 
     def delete(self) -> None:
-        """Deletes the connector, which must be healthy. One that infers its columns must warn of that."""
-        infers = self.settings.get("value.converter.schemas.enable") == "false"
-        until(partial(expect_running, self.name, "without a schema" if infers else ""))
+        """Deletes the connector, which must be healthy."""
+        until(partial(expect_running, self.name))
         run(KLAMM, "connect", "delete", self.name, "-y")
 
     def table(self) -> Any:

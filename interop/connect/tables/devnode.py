@@ -10,13 +10,8 @@ BROKER, REGISTRY, CONNECT, SQL, VIEWS, POSTGRES, STORE, CATALOG, SECURE_BROKER, 
 
 DATABASE = f"postgres://klamm:klamm-test@127.0.0.1:{POSTGRES}/klamm"
 
-# A dead worker keeps its tasks and partitions until its sessions expire, and a table commits only when its worker flushes.
-QUICK_WORKER = {
-    "session.timeout.ms": "2000",
-    "heartbeat.interval.ms": "200",
-    "scheduled.rebalance.max.delay.ms": "0",
-    "offset.flush.interval.ms": "50",
-}
+# A dead worker keeps its tasks and partitions until its sessions expire.
+SESSIONS = {"session.timeout.ms": "2000", "heartbeat.interval.ms": "200", "scheduled.rebalance.max.delay.ms": "0"}
 
 
 class DevNode(Server):
@@ -48,7 +43,7 @@ class DevNode(Server):
             "klamm.connect.listeners": f"http://127.0.0.1:{CONNECT}",
             "klamm.sql.listeners": f"http://127.0.0.1:{SQL}",
             "klamm.sql.klamm.postgres.listener": f"127.0.0.1:{VIEWS}",
-        } | {f"klamm.connect.{key}": value for key, value in QUICK_WORKER.items()}
+        } | {f"klamm.connect.{key}": value for key, value in SESSIONS.items()}
 
         args = [KLAMM, "dev", f"--listen=127.0.0.1:{BROKER}", f"--data-dir={work}/data"]
         args += [f"--override={key}={value}" for key, value in overrides.items()]

@@ -3,7 +3,7 @@ import os
 import signal
 import sys
 import tempfile
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from functools import partial
 
 from appends import copy_avro, copy_json, copy_protobuf, refuse_fraction
@@ -59,6 +59,8 @@ class Lake:
         for name in "orders", "shop.customers":
             run(KLAMM, "table", "delete", name, "-y")
         run(KLAMM, "connect", "delete", "shop", "-y")
+        until(lambda: run("psql", DATABASE, "-c", "SELECT pg_drop_replication_slot('debezium')"))
+        run("psql", DATABASE, "-c", "DROP PUBLICATION dbz_publication")
 
     def appends(self) -> None:
         check("avro", partial(copy_avro, self.work, Table("avro", self.readers), SEED, AVRO_FILTERS))
@@ -83,7 +85,7 @@ class Lake:
         by_day = {condition: matches for condition, matches in AVRO_FILTERS.items() if condition.startswith("placed")}
         table = Table(f"{name}_avro", readers)
         check(f"{name}/avro", partial(copy_avro, self.work, table, SEED, by_day, "--partition-by=day(placed),state", *flags))
-        check(f"{name}/compacted", partial(copy_compacted, Table(f"{name}_compacted", readers), SEED, *flags))
+        check(f"{name}/compacted", partial(copy_compacted, Table(f"{name}_compacted", readers), SEED, ROUNDS, *flags))
 
     def logins(self) -> None:
         read_with_logins(self.work, self.readers)
@@ -93,8 +95,10 @@ class Lake:
 
         Shared(self.work, self.readers, self.spark, SEED).run()
 
-    def upserts(self) -> None:
-        check("compacted", partial(copy_compacted, Table("compacted", self.readers), SEED))
+    def compacted(self) -> None:
+        check("compacted", partial(copy_compacted, Table("compacted", self.readers), SEED, ROUNDS))
+
+    def capture(self) -> None:
         Capture(self.node, self.readers, SEED).run(ROUNDS)
 
     def workers(self) -> None:
@@ -106,7 +110,8 @@ def main(parts: list[str]) -> None:
     with ExitStack() as stack:
         lake = Lake(stack)
         for part in parts:
-            getattr(lake, part)()
+            with suppress(SystemExit):  # a failed check ends only its part
+                getattr(lake, part)()
 
 
 if __name__ == "__main__":

@@ -11,10 +11,11 @@ from typing import Any
 from appends import accept_loss
 from devnode import CATALOG
 from harness import Failure, Server, check, until
+from pyiceberg.catalog import load_catalog
 from readers import Reader, Row
 from spark import Spark
 from stores import answers
-from table import Table
+from table import Table, summarize
 from topics import Compacted, Writer
 
 URL = f"http://127.0.0.1:{CATALOG}"
@@ -35,6 +36,9 @@ class Shared:
         self.spark = spark
         self.writer = Writer()
         self.lines = ""
+
+        # Iceberg refuses to rewrite a file that has got position deletes meanwhile, so upserts pause for the next attempts.
+        self.conflicted = threading.Event()
 
         self.appends = Table("shared.clicks", readers)
         self.clicks: list[Row] = []
@@ -83,7 +87,8 @@ class Shared:
             self.clicks.append(click | self.renamed)
             self.sent += 1
 
-        self.levels.change(self.writer, 10)
+        if not self.conflicted.is_set():
+            self.levels.change(self.writer, 10)
 
     def settle(self) -> None:
         """Waits for the commits of both tables."""
@@ -118,11 +123,15 @@ class Shared:
         conflict = ""
         for _ in range(ATTEMPTS):
             try:
-                return list(self.spark.sql(self.lines, statement).to_pylist())
+                rows = list(self.spark.sql(self.lines, statement).to_pylist())
             except Exception as error:
-                conflict = str(error)[:1000]
+                conflict = summarize(error)
                 if not any(text in conflict for text in CONFLICTS):
                     raise Failure(f"{statement}: {conflict}") from error
+                self.conflicted.set()
+            else:
+                self.conflicted.clear()
+                return rows
 
         raise Failure(f"{statement} has failed {ATTEMPTS} times: {conflict}")
 
@@ -205,11 +214,11 @@ class Shared:
     def roll_back(self) -> None:
         """The task must stop at its next commit, and read the records again when the loss is accepted."""
         for table in self.appends, self.upserts:
-            [head] = self.sql(f"SELECT snapshot_id FROM lake.{table.name}.refs WHERE name = 'main'")
+            head = load_catalog("lake", uri=URL).load_table(table.name).current_snapshot()
             self.write()
             self.settle()
 
-            self.sql(f"CALL lake.system.rollback_to_snapshot('{table.name}', {head['snapshot_id']})")
+            self.sql(f"CALL lake.system.rollback_to_snapshot('{table.name}', {head.snapshot_id})")
             self.write()
             accept_loss(table.await_failure("rolled back"))
             self.settle()

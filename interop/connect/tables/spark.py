@@ -26,7 +26,7 @@ class Spark:
             "spark.driver.extraClassPath": os.environ["SPARK_JARS"],
             "spark.driver.extraJavaOptions": "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC",
             "spark.driver.memory": "2g",
-            "spark.log.level": "ERROR",
+            "spark.log.level": "FATAL",
             "spark.sql.extensions": "org.apache.iceberg.spark.extensions.IcebergSparkSessionExtensions",
             "spark.sql.session.timeZone": "UTC",
             "spark.sql.shuffle.partitions": "1",

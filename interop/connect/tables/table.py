@@ -104,7 +104,13 @@ def read(reader: Reader, lines: str, condition: str = "") -> list[Row]:
     try:
         return list(reader.read(lines, condition).to_pylist(maps_as_pydicts="strict"))
     except Exception as error:
-        raise Failure(f"{reader.program} {condition}: {type(error).__name__}: {str(error)[:1000]}") from error
+        raise Failure(f"{reader.program} {condition}: {summarize(error)}") from error
+
+
+def summarize(error: Exception) -> str:
+    """Leaves out Java's stack traces."""
+    lines = [line for line in str(error).splitlines() if not line.startswith("\t")]
+    return f"{type(error).__name__}: {' '.join(lines)[:1500]}"
 
 
 def compare(what: str, got: list[Row], want: list[Row]) -> None:

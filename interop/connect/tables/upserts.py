@@ -18,15 +18,15 @@ TOTALS = "SELECT shelf, count(*) AS items, sum(price) AS total FROM items GROUP 
 LARGE_TEXT = "(SELECT string_agg(md5(id || '-' || i), '') FROM generate_series(1, 300) i)"
 
 
-def copy_compacted(table: Table, seed: int, *flags: str) -> None:
-    """There are enough commits for the maintenance to merge files of rows and of deletes."""
+def copy_compacted(table: Table, seed: int, rounds: int, *flags: str) -> None:
+    """One round makes the maintenance rewrite files with deleted rows. Three also make it merge small ones."""
     topic, writer = Compacted(table.name, seed), Writer()
     topic.change(writer, 400)
     table.create(topic.name, OFTEN, "--partition-by=region", *flags)
 
-    for _ in range(10):
+    for _ in range(3 * rounds):
         table.settle()
-        topic.change(writer, 40)
+        topic.change(writer, 50)
 
     table.reach(topic.rows.values(), {
         "region = 'süd'": lambda row: row["region"] == "süd",

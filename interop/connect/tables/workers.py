@@ -6,10 +6,10 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from devnode import BROKER, FIRST_WORKER, QUICK_WORKER
+from devnode import BROKER, FIRST_WORKER, SESSIONS
 from harness import KLAMM, TIMEOUT_SECONDS, Failure, Server, check, run, until
 from readers import Reader, Row
-from table import Table
+from table import OFTEN, Table
 from topics import Compacted, Writer
 
 PARTITIONS = 6
@@ -22,7 +22,7 @@ class Worker(Server):
         self.address = f"127.0.0.1:{FIRST_WORKER + number}"
         self.klamm = ("env", f"KLAMM_CONNECT=http://{self.address}", KLAMM)
 
-        settings = QUICK_WORKER | {
+        settings = SESSIONS | {
             "bootstrap.servers": f"127.0.0.1:{BROKER}", "group.id": "pair", "listeners": f"http://{self.address}",
             "warehouse": str(work / "pair"),
         } | {f"{kind}.storage.topic": f"pair-{kind}" for kind in ("config", "offset", "status")}
@@ -74,8 +74,8 @@ class Pair:
         self.workers[0].start()
         self.write(commit=True)
 
-        self.appends.create("payments", "--interval=300ms", "-c", "tasks.max=4")
-        self.upserts.create("stock", "--interval=300ms")
+        self.appends.create("payments", OFTEN, "-c", "tasks.max=4")
+        self.upserts.create("stock", OFTEN)
         self.catch_up()
         self.workers[1].start()
 
