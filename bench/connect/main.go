@@ -9,6 +9,10 @@
 // With -rsyslog, it compares the log source with rsyslog's imfile and omkafka, which are in Debian's rsyslog-kafka.
 //
 //	go run ./bench/connect -klamm ./klamm -rsyslog /usr/sbin/rsyslogd
+//
+// With -tables, it compares the Iceberg sinks. Java's is in the directory that "klamm connect plugins add iceberg avro" fills.
+//
+//	go run ./bench/connect -klamm ./klamm -tables -jars "$(interop/internal/kafka/kafka cp tools)" -plugins "$KLAMM_PLUGINS/plugins"
 package main
 
 import (
@@ -41,7 +45,7 @@ const (
 var (
 	klamm = flag.String("klamm", "./klamm", "the klamm binary")
 	jars  = flag.String("jars", "", "the class path of Java's worker; without it, only Klamm's is measured")
-	port  = flag.Int("port", 21820, "the first of three free ports")
+	port  = flag.Int("port", 21820, "the first of four free ports")
 	lines = flag.Int64("lines", 1_000_000, "lines to copy in each pass; an equal pass warms each worker up")
 
 	capture  = flag.String("capture", "", "the servers to capture: postgres, mariadb, or both with a comma")
@@ -49,6 +53,10 @@ var (
 	rows     = flag.Int64("rows", 500_000, "rows in the captured table, and in the captured transaction")
 
 	rsyslog = flag.String("rsyslog", "", "the rsyslogd to compare the log source with")
+
+	tables  = flag.Bool("tables", false, "compare the Iceberg sinks")
+	plugins = flag.String("plugins", "", "the plugin.path of Java's worker")
+	keys    = flag.Int64("keys", 10_000_000, "keys in the table whose memory is measured")
 )
 
 // cost is what one pass has taken.
@@ -67,12 +75,13 @@ type workload struct {
 }
 
 // bench holds the addresses and the directory of one run.
-type bench struct{ broker, url, dir string }
+type bench struct{ broker, url, registry, dir string }
 
 func main() {
 	flag.Parse()
 	if *debezium != "" {
 		*jars = filepath.Join(*debezium, "worker", "*")
+		*plugins = filepath.Join(*debezium, "plugins")
 	}
 	if err := run(); err != nil {
 		fmt.Fprintln(os.Stderr, "connect:", err)
@@ -83,7 +92,7 @@ func main() {
 func run() (err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 40*time.Minute)
 	defer cancel()
 	b := bench{broker: fmt.Sprint("127.0.0.1:", *port), url: fmt.Sprint("http://127.0.0.1:", *port+1)}
 	if err := launcher.CheckFree(b.broker, strings.TrimPrefix(b.url, "http://"), fmt.Sprint("127.0.0.1:", *port+2)); err != nil {
@@ -94,11 +103,19 @@ func run() (err error) {
 	}
 	defer os.RemoveAll(b.dir)
 	dev := launcher.DevCommand(*klamm, b.broker, "admin.listener=", "klamm.services=")
+	if *tables {
+		b.registry = fmt.Sprint("http://127.0.0.1:", *port+3)
+		dev = launcher.DevCommand(*klamm, b.broker, "admin.listener=", "klamm.services=registry", "klamm.registry.listeners="+b.registry)
+	}
 	broker := &launcher.Process{Args: append(dev, "--data-dir", filepath.Join(b.dir, "data"))}
 	broker.Env = []string{"XDG_RUNTIME_DIR=" + b.dir} // so that no other command finds it
 	return whileRunning(broker, func() error {
 		if *rsyslog != "" {
 			return b.compareLogs(ctx)
+		}
+		if *tables {
+			return errors.Join(broker.Await(ctx, func() bool { return launcher.CheckFree(b.registry[len("http://"):]) != nil }),
+				b.compareTables(ctx))
 		}
 		if *capture == "" {
 			return b.compareFiles(ctx)
@@ -137,7 +154,7 @@ func (b bench) copyTwice(ctx context.Context, pid int, name string) (costs map[s
 }
 
 func (b bench) compare(ctx context.Context, w workload) error {
-	ours, err := b.measure(ctx, w, "klamm_"+w.name, *klamm, "connect", "serve", "--config")
+	ours, err := b.measureKlamm(ctx, w)
 	if err != nil || *jars == "" {
 		return err
 	}
@@ -152,6 +169,10 @@ func (b bench) compare(ctx context.Context, w workload) error {
 	return nil
 }
 
+func (b bench) measureKlamm(ctx context.Context, w workload) (map[string]cost, error) {
+	return b.measure(ctx, w, "klamm_"+w.name, *klamm, "connect", "serve", "--config")
+}
+
 // measure starts a worker with its file as the last argument, and lets it do its work.
 func (b bench) measure(ctx context.Context, w workload, name string, args ...string) (map[string]cost, error) {
 	properties := []string{
@@ -159,8 +180,11 @@ func (b bench) measure(ctx context.Context, w workload, name string, args ...str
 		"key.converter=org.apache.kafka.connect.json.JsonConverter", "value.converter=org.apache.kafka.connect.json.JsonConverter",
 		"plugin.discovery=service_load", "klamm.connect.allowed.paths=" + b.dir,
 	}
-	if *debezium != "" {
-		properties = append(properties, "plugin.path="+filepath.Join(*debezium, "plugins"))
+	if *plugins != "" && strings.HasPrefix(name, "java") {
+		properties = append(properties, "plugin.path="+*plugins)
+	}
+	if *tables {
+		properties = append(properties, "plugin.discovery=hybrid_warn") // Apicurio's converter declares no service
 	}
 	for _, topic := range []string{"config", "offset", "status"} {
 		properties = append(properties, topic+".storage.topic="+name+"-"+topic, topic+".storage.replication.factor=1")
