@@ -2,7 +2,8 @@ package convert
 
 // KeepExact makes a converter read values as their schemas declare them, where Java's would lose something that Connect's types
 // lack. Avro's other logical types are then in [LogicalTypeParameter], Protobuf's times keep their nanoseconds, and its unsigned
-// 64-bit integers are decimals. Call it before the converter's first use, and only for a sink.
+// 64-bit integers are decimals. So are the numbers in JSON without a schema that a float64 would round.
+// Call it before the converter's first use, and only for a sink.
 func KeepExact(c Converter) {
 	switch c := c.(type) {
 	case *registryConverter:
@@ -13,7 +14,13 @@ func KeepExact(c Converter) {
 		case protobufFormat:
 			f.exact = true
 			c.format = f
+		case jsonSchemaFormat:
+			f.json.exact = true
+			c.format = f
 		}
+
+	case *jsonConverter:
+		c.codec.exact = true
 
 	case *apicurioAvro:
 		f := c.format.(avroFormat)

@@ -24,6 +24,7 @@ type jsonConverter struct {
 	texts    mapping.Cache[*connect.Schema, []byte]
 	schemas  mapping.Cache[string, *connect.Schema]
 	buffer   []byte
+	plain    plainReader
 	// lastPrefix is the start of the last envelope, up to its payload, and lastSchema is the schema in it.
 	lastPrefix []byte
 	lastSchema *connect.Schema
@@ -92,6 +93,12 @@ func (c *jsonConverter) Decode(_ context.Context, _ string, data []byte) (*conne
 		v, err := c.codec.read(c.lastSchema, &payload)
 		return c.lastSchema, v, err
 	}
+	if !c.envelope {
+		if v, ok := c.plain.read(c.codec, data); ok {
+			return nil, v, nil
+		}
+	}
+
 	tree, err := jsontree.ParsePayload(data)
 	if err != nil {
 		if _, _, headerErr := schema.ParseHeader(data); headerErr == nil {

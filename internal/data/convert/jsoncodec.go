@@ -10,6 +10,8 @@ const keyReplaceNull = "replace.null.with.default"
 // jsonCodec converts between values and JSON, for JsonConverter and JsonSchemaConverter.
 type jsonCodec struct {
 	connectjson.Encoder
+	// exact is set by KeepExact.
+	exact bool
 }
 
 func jsonCodecKeys() []connect.Key {
@@ -22,7 +24,7 @@ func jsonCodecKeys() []connect.Key {
 }
 
 func newJSONCodec(config settings) jsonCodec {
-	return jsonCodec{connectjson.Encoder{
+	return jsonCodec{Encoder: connectjson.Encoder{
 		NumericDecimals: config.String("decimal.format") == "NUMERIC",
 		Defaults:        config.defaultsIf(config.Bool(keyReplaceNull), keyReplaceNull+"=false"),
 	}}

@@ -4,7 +4,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"math"
 	"strconv"
 	"strings"
 
@@ -27,7 +26,7 @@ func (c jsonCodec) readField(name string, s *connect.Schema, tree *jsontree.Valu
 	case tree.Kind == jsontree.Null:
 		return values.OrDefault(s, c.Defaults.For(connect.Field{Name: name, Schema: s}), c.UseDefaults)
 	case s == nil:
-		return readSchemaless(tree)
+		return c.readSchemaless(tree)
 	case s.Name == connect.DecimalName && values.IsLogical(s) && tree.Kind == jsontree.Number:
 		scale, err := values.Scale(s)
 		if err != nil {
@@ -170,8 +169,7 @@ func (c jsonCodec) readStruct(s *connect.Schema, tree *jsontree.Value) (_ any, e
 	return v, nil
 }
 
-// readSchemaless reads integers as int64, or as decimals if they are too large for that, and other numbers as float64.
-func readSchemaless(tree *jsontree.Value) (_ any, err error) {
+func (c jsonCodec) readSchemaless(tree *jsontree.Value) (_ any, err error) {
 	switch tree.Kind {
 	case jsontree.Null:
 		return nil, nil
@@ -180,25 +178,15 @@ func readSchemaless(tree *jsontree.Value) (_ any, err error) {
 	case jsontree.String:
 		return tree.Text, nil
 	case jsontree.Array:
-		return jsonCodec{}.readArray(nil, tree)
+		return c.readArray(nil, tree)
 	case jsontree.Object:
 		members := make(map[string]any, len(tree.Items))
 		for i := range tree.Items {
-			if members[tree.Items[i].Key], err = readSchemaless(&tree.Items[i]); err != nil {
+			if members[tree.Items[i].Key], err = c.readSchemaless(&tree.Items[i]); err != nil {
 				return nil, values.InField(tree.Items[i].Key, err)
 			}
 		}
 		return members, nil
 	}
-	if strings.ContainsAny(tree.Text, ".eE") {
-		f, _ := strconv.ParseFloat(tree.Text, 64)
-		if math.IsInf(f, 0) {
-			return nil, errors.New("the number does not fit the type float64")
-		}
-		return f, nil
-	}
-	if n, ok := tree.Int(); ok {
-		return n, nil
-	}
-	return readDecimal(tree, 0)
+	return c.readNumber(tree)
 }

@@ -20,7 +20,7 @@ func formatOf(t schema.Type) format {
 	case schema.Protobuf:
 		return protobufFormat{}
 	case schema.JSON:
-		return jsonSchemaFormat{json: jsonCodec{connectjson.Encoder{NumericDecimals: true}}}
+		return jsonSchemaFormat{json: jsonCodec{Encoder: connectjson.Encoder{NumericDecimals: true}}}
 	}
 	return avroFormat{avrovalue.Format{Metadata: true}}
 }

@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"math/big"
 	"time"
 
 	"github.com/klamm/klamm/connect"
@@ -32,7 +33,7 @@ func (ev *evolution) infer(c *column, s *connect.Schema, v any) error {
 	case l.kind != kindUnknown:
 		c.kind = l.kind
 	case s == nil && isDecimal:
-		c.setDecimal(maxDigits, min(max(v.(connect.Decimal).Scale, 0), maxDigits))
+		c.setDecimal(maxDigits, inferredScale(v.(connect.Decimal)))
 	case s == nil && isTime:
 		c.kind = kindTimestampTz
 	case s == nil && isObject:
@@ -113,8 +114,8 @@ func refine(c *column, v any) {
 			c.kind = kindDouble
 		}
 	case connect.Decimal:
-		if isOpen {
-			c.setDecimal(maxDigits, 0)
+		if isOpen || c.inferred && c.kind == kindDouble && v.Scale > 0 {
+			c.setDecimal(maxDigits, inferredScale(v))
 		}
 	case []any:
 		if c.kind == kindList {
@@ -129,6 +130,17 @@ func refine(c *column, v any) {
 			}
 		}
 	}
+}
+
+// inferredScale leaves room for the later values of a field with fractions, as far as this value's digits allow.
+func inferredScale(d connect.Decimal) int {
+	const roomyScale = 18
+	if d.Scale <= 0 {
+		return 0
+	}
+
+	whole := len(new(big.Int).Abs(d.Unscaled).String()) - d.Scale
+	return min(max(d.Scale, min(roomyScale, maxDigits-whole)), maxDigits)
 }
 
 func fitsDouble(n int64) bool {
