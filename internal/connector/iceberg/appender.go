@@ -79,7 +79,13 @@ func (a *appender) tidy(ctx context.Context, freeMemory bool) (bool, error) {
 			if err := a.finish(key); err != nil {
 				return false, err
 			}
-		} else if largest == nil || w.Buffered() > largest.Buffered() {
+			continue
+		}
+
+		if err := spillIfLarge(w); err != nil {
+			return false, err
+		}
+		if largest == nil || w.Buffered() > largest.Buffered() {
 			largest = w
 		}
 	}

@@ -1,6 +1,7 @@
 package iceberg
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -48,11 +49,7 @@ func (u *upserter) fillFromPending(ctx context.Context, earlier *pending) error 
 			return err
 		}
 
-		old, err := u.index.get([]byte(earlier.key))
-		if err == nil {
-			err = u.fillFromTable(ctx, []replacement{{pending: earlier, old: old}})
-		}
-		if err != nil {
+		if err := u.fillFromTable(ctx, []*pending{earlier}); err != nil {
 			return err
 		}
 	}
@@ -72,7 +69,7 @@ func (u *upserter) fillFromPending(ctx context.Context, earlier *pending) error 
 }
 
 // fillFromTable fills the gaps of pending rows from the rows that they replace.
-func (u *upserter) fillFromTable(ctx context.Context, all []replacement) error {
+func (u *upserter) fillFromTable(ctx context.Context, all []*pending) error {
 	type source struct {
 		file   *snapshot.File
 		layout *layout
@@ -80,25 +77,23 @@ func (u *upserter) fillFromTable(ctx context.Context, all []replacement) error {
 
 	wanted := map[source]map[int64]*pending{}
 	for _, r := range all {
-		if !r.hasGaps {
+		if !r.hasGaps || r.isSuperseded {
 			continue
 		}
 
-		if r.movedFrom != "" {
-			var err error
-			if r.old, err = u.index.get([]byte(r.movedFrom)); err != nil {
-				return err
-			}
+		old, err := u.index.get([]byte(cmp.Or(r.movedFrom, r.key)))
+		if err != nil {
+			return err
 		}
-		if r.old.file == nil {
+		if old.file == nil {
 			return errors.New("another program has deleted a row whose values an update needs; the task starts again")
 		}
 
-		from := source{file: r.old.file, layout: r.layout}
+		from := source{file: old.file, layout: r.layout}
 		if wanted[from] == nil {
 			wanted[from] = map[int64]*pending{}
 		}
-		wanted[from][r.old.position] = r.pending
+		wanted[from][old.position] = r
 	}
 
 	for from, byPosition := range wanted {
@@ -109,8 +104,8 @@ func (u *upserter) fillFromTable(ctx context.Context, all []replacement) error {
 				return err
 			}
 
-			u.size += int64(cap(row.Data) - cap(p.data))
-			p.data, p.partition, p.hasGaps = row.Data, row.Partition, false
+			u.changes.setRow(p, row.Data)
+			p.partition, p.hasGaps = row.Partition, false
 			return nil
 		}
 

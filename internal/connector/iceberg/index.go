@@ -89,7 +89,7 @@ func (x *index) sync(ctx context.Context, store *warehouse.Files, encoder *rows.
 //
 // remembersDeletes keeps the origin of the deletes in a backlog. An older change of such a key can still come from another
 // partition, and would otherwise bring the row back.
-func (x *index) add(committed []replacement, remembersDeletes bool) error {
+func (x *index) add(committed []*pending, remembersDeletes bool) error {
 	w := x.newWriter()
 	defer w.close()
 
@@ -108,6 +108,7 @@ func (x *index) add(committed []replacement, remembersDeletes bool) error {
 
 		var err error
 		switch {
+		case r.isSuperseded:
 		case number != 0, r.file == nil && r.isBacklog && remembersDeletes:
 			err = w.set(r.key, number, r.position, r.origin)
 		case r.file == nil && r.old.file != nil:

@@ -19,6 +19,8 @@ const (
 	checkInterval = 5 * time.Minute
 	// stepTime is how long a step goes on looking at tables, while records wait.
 	stepTime = time.Second
+	// maxBacklogWait is how long merges wait for the end of the backlog with which a task has started.
+	maxBacklogWait = 10 * time.Minute
 	// The first sweep comes soon, because a task may not live for a day.
 	firstSweep    = time.Hour
 	sweepInterval = 24 * time.Hour
@@ -30,7 +32,8 @@ const (
 type upkeep struct {
 	// hasChanged says that the task has committed since the table was last looked at.
 	hasChanged bool
-	checked    time.Time
+	// since and checked are when it was first and last looked at.
+	since, checked time.Time
 	// pausedUntil follows a failure.
 	pausedUntil time.Time
 	nextSweep   time.Time
@@ -139,8 +142,8 @@ func (t *table) noteUpkeep(err error) {
 
 // plan starts the most urgent job of a table, if it needs any.
 func (m *maintainer) plan(ctx context.Context, t *table, now time.Time) error {
-	if t.upkeep.nextSweep.IsZero() {
-		t.upkeep.nextSweep = now.Add(firstSweep)
+	if t.upkeep.since.IsZero() {
+		t.upkeep.since, t.upkeep.nextSweep = now, now.Add(firstSweep)
 	}
 
 	if len(snapshot.Expired(t.Metadata, now)) > 0 {
@@ -153,6 +156,11 @@ func (m *maintainer) plan(ctx context.Context, t *table, now time.Time) error {
 		current, loaded := t.Table, t.loaded
 		sweep := func(ctx context.Context) error { return snapshot.Sweep(ctx, current, loaded, !usesREST(t.env.Config)) }
 		m.start(&job{table: t, work: sweep}, nil)
+		return nil
+	}
+
+	// A backlog would soon replace the same rows again, and is better off with the processor's time.
+	if t.commits.hadBacklog && now.Sub(t.upkeep.since) < maxBacklogWait {
 		return nil
 	}
 

@@ -63,7 +63,7 @@ func (u *upserter) takesOldRow(c *change) bool {
 // keepMoved takes the create of the open move. The gaps that a pending row cannot fill are left to the commit.
 func (u *upserter) keepMoved(ctx context.Context, c *change, from rows.Origin) error {
 	source := string(u.table.move.key)
-	old := u.changes[source]
+	old := u.changes.find(u.table.move.key)
 	if err := u.checkGaps(ctx, c, u.table.move.key, old); err != nil {
 		return err
 	}
@@ -72,9 +72,9 @@ func (u *upserter) keepMoved(ctx context.Context, c *change, from rows.Origin) e
 	}
 
 	u.endMove()
-	u.keep(c, from, u.changes[string(u.row.Key)])
-	u.changes[string(u.row.Key)].movedFrom = source
-	u.size += int64(len(source))
+	u.keep(c, from, u.changes.find(u.row.Key))
+	u.changes.find(u.row.Key).movedFrom = source
+	u.changes.bytes += int64(len(source))
 	return nil
 }
 
@@ -84,7 +84,7 @@ func (u *upserter) endMove() {
 	u.table.move = nil
 
 	u.row = rows.Row{Key: m.key}
-	u.keep(&m.delete, m.origin, u.changes[string(m.key)])
+	u.keep(&m.delete, m.origin, u.changes.find(m.key))
 	u.row = encoded
 }
 

@@ -2,10 +2,8 @@ package iceberg
 
 import (
 	"context"
-	"maps"
 	"os"
 	"slices"
-	"strings"
 
 	ice "github.com/apache/iceberg-go"
 
@@ -17,17 +15,8 @@ import (
 type prepared struct {
 	parent *metadata.Snapshot
 	update snapshot.Update
-	// replacements are sorted by key.
-	replacements []replacement
-}
-
-// replacement is a pending change, with the row that it replaces and with its own place.
-type replacement struct {
-	*pending
-	old indexEntry
-
-	file     *newFile // nil for a delete
-	position int64
+	// sorted has the changes in the order of their keys. It is nil after a truncation.
+	sorted []*pending
 }
 
 // newFile is a data file of an upserter.
@@ -40,11 +29,12 @@ func (u *upserter) update(ctx context.Context) (snapshot.Update, error) {
 		return p.update, nil
 	}
 
+	u.prepared = nil // the changes are about to get other places
 	p := &prepared{parent: parent}
-	if err := u.findReplacements(ctx, p); err != nil {
+	if err := u.lookUp(ctx, p); err != nil {
 		return p.update, err
 	}
-	if err := u.fillFromTable(ctx, p.replacements); err != nil {
+	if err := u.fillFromTable(ctx, u.changes.all); err != nil {
 		return p.update, err
 	}
 
@@ -59,18 +49,14 @@ func (u *upserter) update(ctx context.Context) (snapshot.Update, error) {
 	return p.update, nil
 }
 
-// findReplacements leaves out the changes that are older than the table's row.
-func (u *upserter) findReplacements(ctx context.Context, p *prepared) error {
+// lookUp finds the row that each change replaces.
+func (u *upserter) lookUp(ctx context.Context, p *prepared) error {
 	t := u.table
-	byKey := func(a, b *pending) int { return strings.Compare(a.key, b.key) }
-	changes := slices.SortedFunc(maps.Values(u.changes), byKey)
-	p.replacements = make([]replacement, 0, len(changes))
+	for _, c := range u.changes.all {
+		c.old, c.file, c.isSuperseded = indexEntry{}, nil, false
+	}
 
 	if u.truncates {
-		for _, c := range changes {
-			p.replacements = append(p.replacements, replacement{pending: c})
-		}
-
 		err := t.view.Sync(ctx, t.Table)
 		p.update.View = &t.view
 		p.update.Remove = slices.Concat(t.view.Files(ice.EntryContentData), t.view.Files(ice.EntryContentPosDeletes),
@@ -78,16 +64,16 @@ func (u *upserter) findReplacements(ctx context.Context, p *prepared) error {
 		return err
 	}
 
-	if len(changes) == 0 {
+	if len(u.changes.all) == 0 {
 		return nil
 	}
 	if err := u.sync(ctx); err != nil {
 		return err
 	}
-	p.update.View = &t.view
+	p.update.View, p.sorted = &t.view, u.changes.sorted()
 
 	return u.index.read(func(r *indexReader) error {
-		for _, c := range changes {
+		for _, c := range p.sorted {
 			old, err := r.get(c.key)
 			if err != nil {
 				return err
@@ -97,56 +83,71 @@ func (u *upserter) findReplacements(ctx context.Context, p *prepared) error {
 			if err != nil {
 				return err
 			}
+
+			c.isSuperseded = !wins
 			if wins {
-				p.replacements = append(p.replacements, replacement{pending: c, old: old})
+				c.old = old
 			}
 		}
 		return nil
 	})
 }
 
-// uploadRows stores one data file for each layout and partition. Its rows are sorted by key, so readers can skip it by its bounds.
+// uploadRows stores one data file for each layout and partition.
 func (u *upserter) uploadRows(ctx context.Context, p *prepared) error {
-	groups := map[fileKey][]*replacement{}
-	for i := range p.replacements {
-		if r := &p.replacements[i]; r.data != nil {
-			groups[r.fileKey] = append(groups[r.fileKey], r)
+	groups := map[fileKey][]*pending{}
+	var lastKey fileKey
+	var last []*pending // the group of lastKey, which the next row most likely has too
+
+	for _, c := range u.changes.all {
+		if c.data == nil || c.isSuperseded {
+			continue
 		}
+
+		if c.fileKey != lastKey {
+			groups[lastKey] = last
+			lastKey, last = c.fileKey, groups[c.fileKey]
+		}
+		last = append(last, c)
 	}
+	groups[lastKey] = last
+	delete(groups, fileKey{})
 
 	for key, group := range groups {
 		stored, err := u.uploadGroup(ctx, key, group)
 		if err != nil {
 			return err
 		}
-
-		file := &newFile{location: stored.FilePath()}
-		for i, r := range group {
-			r.file, r.position = file, int64(i)
-		}
 		p.update.Add = append(p.update.Add, stored)
 	}
 	return nil
 }
 
-func (u *upserter) uploadGroup(ctx context.Context, key fileKey, group []*replacement) (ice.DataFile, error) {
+func (u *upserter) uploadGroup(ctx context.Context, key fileKey, group []*pending) (ice.DataFile, error) {
 	w := key.layout.NewWriter(os.TempDir())
 	defer w.Discard()
 
-	for _, r := range group {
-		w.Add(r.data)
+	file := new(newFile)
+	for _, c := range group {
+		c.file, c.position = file, w.Rows()
+		w.Add(c.data)
+
 		if err := spillIfLarge(w); err != nil {
 			return nil, err
 		}
 	}
 
 	partition := &snapshot.Partition{SpecID: key.layout.spec.ID(), Values: key.layout.PartitionValues(key.partition)}
-	return finishAndUpload(ctx, u.table.Table, w, partition)
+	stored, err := finishAndUpload(ctx, u.table.Table, w, partition)
+	if err == nil {
+		file.location = stored.FilePath()
+	}
+	return stored, err
 }
 
 func (u *upserter) uploadDeletes(ctx context.Context, p *prepared) error {
 	replaced := deletions{}
-	for _, r := range p.replacements {
+	for _, r := range u.changes.all {
 		if f := r.old.file; f != nil {
 			replaced.add(f.Partition, f.Location, r.old.position)
 		}
@@ -175,7 +176,7 @@ func (u *upserter) committed(ctx context.Context) error {
 			hasPartitions = len(topic.Ends) > 1
 		}
 
-		if err := u.index.add(u.prepared.replacements, hasPartitions); err != nil {
+		if err := u.index.add(u.prepared.sorted, hasPartitions); err != nil {
 			return err
 		}
 	}

@@ -84,7 +84,7 @@ func uploadDeletes(ctx context.Context, t *catalog.Table, p *snapshot.Partition,
 	return finishAndUpload(ctx, t, w, p)
 }
 
-// groupBytes is how much of its rows a file keeps in memory, when they are written in one go.
+// groupBytes is how much of its rows a file keeps in memory. They then become a row group.
 const groupBytes = 16 << 20
 
 func spillIfLarge(w *rows.Writer) error {

@@ -7,17 +7,13 @@ import (
 	"github.com/klamm/klamm/internal/connector/iceberg/rows"
 )
 
-// pendingOverhead is about what a pending change takes besides its key and its row.
-const pendingOverhead = 160
-
 // upserter is the buffer of a table that has a row for each key. It keeps the last change of each key until the commit.
 type upserter struct {
 	table *table
 	index *index // nil until it is needed
 	row   rows.Row
 
-	changes map[string]*pending
-	size    int64
+	changes pendingSet
 	// truncates says that the commit first removes all rows.
 	truncates       bool
 	acceptsDisorder bool
@@ -26,22 +22,7 @@ type upserter struct {
 	prepared *prepared
 }
 
-// pending is the last change of a key.
-type pending struct {
-	key    string
-	origin rows.Origin
-	fileKey
-	// data is the row, or nil if the key is deleted.
-	data []byte
-	// hasGaps says that the row lacks values, which the table's row has.
-	hasGaps bool
-	// movedFrom is the key of that row, if an update has changed the key since.
-	movedFrom string
-	// isBacklog says that the record was in the topic before the task began.
-	isBacklog bool
-}
-
-func newUpserter(t *table) *upserter { return &upserter{table: t, changes: map[string]*pending{}} }
+func newUpserter(t *table) *upserter { return &upserter{table: t} }
 
 func (u *upserter) add(ctx context.Context, c *change) (err error) {
 	l := u.table.layout
@@ -67,7 +48,7 @@ func (u *upserter) add(ctx context.Context, c *change) (err error) {
 		return u.keepMoved(ctx, c, from)
 	}
 
-	earlier := u.changes[string(u.row.Key)]
+	earlier := u.changes.find(u.row.Key)
 	if earlier != nil {
 		if wins, err := u.supersedes(from, earlier.origin); !wins {
 			return err
@@ -87,18 +68,14 @@ func (u *upserter) add(ctx context.Context, c *change) (err error) {
 // keep makes the encoded row the last change of its key, whose earlier one may be nil.
 func (u *upserter) keep(c *change, from rows.Origin, p *pending) {
 	if p == nil {
-		p = &pending{key: string(u.row.Key)}
-		u.changes[p.key] = p
-		u.size += int64(len(p.key)) + pendingOverhead
+		p = u.changes.add(u.row.Key)
 	}
 
-	u.size -= int64(cap(p.data))
 	if c.operation == opDelete {
 		p.data = nil
 	} else {
-		p.data = append(p.data[:0], u.row.Data...)
+		u.changes.setRow(p, u.row.Data)
 	}
-	u.size += int64(cap(p.data))
 
 	p.origin, p.hasGaps, p.isBacklog = from, u.row.HasGaps, c.isBacklog
 	p.fileKey = fileKey{layout: u.table.layout, partition: u.row.Partition}
@@ -115,7 +92,7 @@ func (u *upserter) truncate(c *change) error {
 	return nil
 }
 
-func (u *upserter) bytes() int64 { return u.size }
+func (u *upserter) bytes() int64 { return u.changes.bytes }
 
 func (u *upserter) tidy(_ context.Context, freeMemory bool) (bool, error) { return !freeMemory, nil }
 
@@ -139,7 +116,7 @@ func (u *upserter) sync(ctx context.Context) (err error) {
 }
 
 func (u *upserter) reset() {
-	u.changes, u.size = map[string]*pending{}, 0
+	u.changes = pendingSet{}
 	u.truncates, u.prepared = false, nil
 }
 
