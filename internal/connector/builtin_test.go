@@ -53,7 +53,7 @@ var mayNameFile = regexp.MustCompile(`(?i)(file|path|location|dir|directory|home
 
 // noLocalFile are the keys that mayNameFile finds, and that name no local file.
 const noLocalFile = `klamm.api.key aws.secret.access.key rabbitmq.routing.key table.field.event.key ` +
-	`topics.dir logs.dir hadoop.home`
+	`topics.dir logs.dir hadoop.home iceberg.hadoop-conf-dir`
 
 // sample returns a valid configuration of a connector, and then sets the keys in lines.
 func sample(t *testing.T, c connect.Connector, lines string) map[string]string {
