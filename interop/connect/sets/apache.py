@@ -165,9 +165,6 @@ def hand_over(node: Node) -> None:
         "s3.endpoint": f"http://127.0.0.1:{S3}",
         "s3.path-style-access": "true",
     })
-    # Below metadata/, SeaweedFS only takes the names that Java gives to manifests.
-    lake.settings["iceberg.tables.auto-create-props.write.metadata.path"] = "s3://warehouse/shop/moved/data/manifests"
-
     in_java = partial(lake.put, {"klamm.runtime": "java", ALLOW_CASTS: "true", "iceberg.control.commit.timeout-ms": "2000"})
     built_in = partial(lake.put, {"klamm.runtime": "klamm", "tasks.max": "1"})
     check("apache/rest", lake.write, in_java, lake.await_rows)

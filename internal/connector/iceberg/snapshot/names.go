@@ -3,8 +3,11 @@ package snapshot
 import (
 	"cmp"
 	"crypto/rand"
+	"fmt"
+	"hash/crc32"
 	"path"
 	"strings"
+	"uuid"
 
 	"github.com/klamm/klamm/internal/connector/iceberg/metadata"
 )
@@ -14,8 +17,14 @@ func NewDataLocation(t *metadata.Table) string {
 	return dataDirectory(t) + "/" + newName(t) + ".parquet"
 }
 
+// newManifestLocation keeps to the form UUID-mNUMBER.avro of Java's manifests, because SeaweedFS refuses other names.
 func newManifestLocation(t *metadata.Table) string {
-	return metadataDirectory(t) + "/" + newName(t) + ".avro"
+	return metadataDirectory(t) + "/" + uuid.New().String() + manifestSuffix(t)
+}
+
+// manifestSuffix does for manifests what namePrefix does for other files. Java's numbers are small, and have no leading zero.
+func manifestSuffix(t *metadata.Table) string {
+	return fmt.Sprintf("-m0%010d.avro", crc32.ChecksumIEEE([]byte(t.UUID)))
 }
 
 func dataDirectory(t *metadata.Table) string { return directory(t, "data") }
@@ -36,5 +45,5 @@ func namePrefix(t *metadata.Table) string { return "klamm-" + t.UUID[:min(len(t.
 
 // isOwn reports whether this package has named a file of the table.
 func isOwn(t *metadata.Table, location string) bool {
-	return strings.HasPrefix(path.Base(location), namePrefix(t))
+	return strings.HasPrefix(path.Base(location), namePrefix(t)) || strings.HasSuffix(location, manifestSuffix(t))
 }
