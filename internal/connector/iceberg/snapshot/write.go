@@ -71,6 +71,10 @@ func Write(ctx context.Context, t *catalog.Table, u Update) (*Draft, error) {
 		return nil, err
 	}
 
+	for i, m := range after {
+		after[i] = keepEmptyBounds(m)
+	}
+
 	var list bytes.Buffer
 	if err := ice.WriteManifestList(formatVersion, &list, d.ID, d.ParentID, &d.SequenceNumber, 0, after); err != nil {
 		return nil, fmt.Errorf("write a manifest list: %w", err)
