@@ -123,7 +123,7 @@ func (r *plainReader) string() string {
 }
 
 // readNumber reads integers as int64, or as decimals if they are too large for that, and other numbers as float64. An exact codec
-// makes a decimal of those that a float64 would round too.
+// makes a decimal of those too whose digits a float64 would not give back.
 func (c jsonCodec) readNumber(number *jsontree.Value) (any, error) {
 	if !strings.ContainsAny(number.Text, ".eE") {
 		if n, ok := number.Int(); ok {
@@ -140,10 +140,9 @@ func (c jsonCodec) readNumber(number *jsontree.Value) (any, error) {
 		return f, nil
 	}
 
-	// A program that prints a float may use more digits than the fewest that identify it.
 	written := number.Decimal()
-	printed := jsontree.Value{Kind: jsontree.Number, Text: strconv.FormatFloat(f, 'e', max(len(written.Digits)-1, 0), 64)}
-	if printed.Decimal().Compare(written) == 0 {
+	shortest := jsontree.Value{Kind: jsontree.Number, Text: strconv.FormatFloat(f, 'e', -1, 64)}
+	if shortest.Decimal().Compare(written) == 0 {
 		return f, nil
 	}
 	return readDecimal(number, int(min(max(-written.Exp, 0), values.MaxScale)))

@@ -71,19 +71,20 @@ func TestADraftGivesTheConfigurationThatItWasReadFrom(t *testing.T) {
 	}
 }
 
-func TestAViewDeclaresOnlyTheDecimalsThatItsJSONKeepsExactly(t *testing.T) {
+func TestAViewDeclaresTheTypesThatItsJSONLacks(t *testing.T) {
 	var s source
 	for _, column := range []string{
-		"`id` DECIMAL(19, 0) KEY", "`price` DECIMAL(10, 2)", "`own` DECIMAL(4, 1)", "`sum` DECIMAL(30, 2)", "`DATE` STRING",
-		"`a``b` ARRAY<TIMESTAMP>",
+		"`id` DECIMAL(19, 0) KEY", "`own` DECIMAL(4, 1)", "`sum` NUMERIC", "`DATE` STRING", "`at` ARRAY<TIMESTAMP>", "`local` TIMESTAMP",
+		"`a``b` DATE", "`c` STRUCT<`d` DATE>",
 	} {
-		s.addColumn(column)
+		s.addColumn(column, strings.Contains(column, "local"))
 	}
 
-	if got := strings.Join(s.withTypes([]string{"own:double"}), " "); got != "own:double id:decimal(19,0) price:decimal(10,2)" {
+	const want = "own:double id:decimal(19,0) sum:decimal(38,20) DATE:string at:list<timestamptz>/millis local:timestamp/millis"
+	if got := strings.Join(s.withTypes([]string{"own:double"}), " "); got != want {
 		t.Errorf("the types are %s", got)
 	}
-	if !slices.Equal(s.untyped, []string{"sum", "a`b"}) {
+	if !slices.Equal(s.untyped, []string{"a`b", "c"}) {
 		t.Errorf("the columns without a type are %q", s.untyped)
 	}
 }

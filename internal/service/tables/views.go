@@ -17,14 +17,14 @@ import (
 	"github.com/klamm/klamm/internal/sql/syntax"
 )
 
-// exactDigits is how many decimal digits survive the double as which JSON's fractions are read.
-const exactDigits = 15
+// maxDigits is the most that a decimal has in Iceberg.
+const maxDigits = 38
 
 var (
 	columnPattern  = pattern("^`((?:[^`]|``)*)` (.*?)(?: KEY)?$")
 	decimalPattern = pattern(`^DECIMAL\((\d+), (\d+)\)$`)
 	untypedPattern = pattern(`\b(DECIMAL|NUMERIC|TIMESTAMP|DATE|TIME|BYTES)\b`)
-	plainName      = pattern(`^\w+$`)
+	plainName      = pattern(`^[\pL\pN_ -]+$`)
 )
 
 // pattern compiles an expression at its first use, so that no other command pays for it.
@@ -44,23 +44,64 @@ type source struct {
 	untyped []string
 }
 
-// addColumn takes a column of a view in JSON, as DESCRIBE shows it.
-func (s *source) addColumn(declaration string) {
+// addColumn takes a column of a view in JSON, as DESCRIBE shows it. isLocal says that its timestamps have no time zone.
+func (s *source) addColumn(declaration string, isLocal bool) {
 	column := columnPattern().FindStringSubmatch(declaration)
-	if column == nil || !untypedPattern().MatchString(column[2]) {
+	if column == nil {
 		return
 	}
 
 	name := strings.ReplaceAll(column[1], "``", "`")
-	if decimal := decimalPattern().FindStringSubmatch(column[2]); decimal != nil && plainName().MatchString(name) {
-		const maxDigits = 38 // of Iceberg
-		if precision, _ := strconv.Atoi(decimal[1]); precision <= exactDigits || decimal[2] == "0" && precision <= maxDigits {
-			s.types = append(s.types, fmt.Sprintf("%s:decimal(%s,%s)", name, decimal[1], decimal[2]))
-			return
+	declared, encoding := typeOf(column[2], isLocal)
+
+	switch {
+	case declared != "" && plainName().MatchString(name):
+		s.types = append(s.types, name+":"+declared+encoding)
+	case untypedPattern().MatchString(column[2]):
+		s.untyped = append(s.untyped, name)
+	}
+}
+
+// typeOf returns the Iceberg type of a view's column and how its JSON is encoded, or "" to have the type inferred.
+func typeOf(sql string, isLocal bool) (declared, encoding string) {
+	if inner, isArray := strings.CutPrefix(sql, "ARRAY<"); isArray {
+		if declared, encoding = typeOf(strings.TrimSuffix(inner, ">"), isLocal); declared == "" {
+			return "", ""
 		}
+		return "list<" + declared + ">", encoding
 	}
 
-	s.untyped = append(s.untyped, name)
+	if decimal := decimalPattern().FindStringSubmatch(sql); decimal != nil {
+		if precision, _ := strconv.Atoi(decimal[1]); precision > maxDigits {
+			return "string", ""
+		}
+		return fmt.Sprintf("decimal(%s,%s)", decimal[1], decimal[2]), ""
+	}
+
+	switch sql {
+	case "NUMERIC": // this is the scale of a quotient such as an average
+		return "decimal(38,20)", ""
+	case "BOOLEAN", "DOUBLE":
+		return strings.ToLower(sql), ""
+	case "INTEGER":
+		return "int", ""
+	case "BIGINT":
+		return "long", ""
+	case "STRING", "UUID", "INTERVAL", "JSON":
+		return "string", ""
+	case "DATE":
+		return "date", "/days"
+	case "TIME":
+		return "string", "/millis"
+	case "BYTES":
+		return "binary", "/base64"
+	case "TIMESTAMP":
+		if isLocal {
+			return "timestamp", "/millis"
+		}
+		return "timestamptz", "/millis"
+	}
+	return "", ""
 }
 
 // warnings returns what the user should know about the source's columns.
@@ -69,8 +110,8 @@ func (s source) warnings() []string {
 		return nil
 	}
 
-	return []string{fmt.Sprintf("the view writes JSON, which has no type for %s, so times become numbers, bytes base64 and long "+
-		"decimals doubles; a view WITH (FORMAT='AVRO') keeps the types", humanize.List(s.untyped))}
+	return []string{fmt.Sprintf("the table gets %s as the view's JSON has them, with times as numbers and bytes in base64; "+
+		"declare their fields with --type, or create the view WITH (FORMAT='AVRO')", humanize.List(s.untyped))}
 }
 
 // withTypes returns a user's column types, and the source's for the other columns.
@@ -116,7 +157,8 @@ func describeView(ctx context.Context, sql *sqlclient.Client, name string) (sour
 			s.value = formats[row[1]]
 		case "column": // they follow the formats
 			if s.value == JSON {
-				s.addColumn(row[1])
+				isLocal := func(other []string) bool { return other[0] == "without time zone" && other[1] == row[1] }
+				s.addColumn(row[1], slices.ContainsFunc(found, isLocal))
 			}
 		}
 	}

@@ -72,6 +72,11 @@ func (x *inspector) describeSource(s *syntax.Describe) (Result, error) {
 	for _, column := range source.ShownColumns() {
 		l.add("column", column.String())
 	}
+	for _, column := range source.ShownColumns() {
+		if column.Type.Contains(func(t types.Type) bool { return t.Local }) { // its type has the same name as an instant's
+			l.add("without time zone", column.String())
+		}
+	}
 	if frontier != "" {
 		l.add("capture", frontier)
 	}

@@ -62,10 +62,11 @@ type column struct {
 	length           int       // of a fixed type
 	children         []*column // the fields of a struct, the element of a list, or the key and the value of a map
 	byName           map[string]int
-	nesting          int  // the number of columns around it
-	pinned           bool // Options.Types gives its type
-	needsLong        bool // a double would round one of the integers that Evolve has seen
-	inferred         bool // Evolve is adding it, with a type that it took from a value
+	nesting          int      // the number of columns around it
+	pinned           bool     // Options.Types gives its type
+	encoding         encoding // which that declares
+	needsLong        bool     // a double would round one of the integers that Evolve has seen
+	inferred         bool     // Evolve is adding it, with a type that it took from a value
 
 	// newLayout sets these.
 	definition         byte // the level at which it is not null
@@ -141,9 +142,16 @@ func (c *column) newChild(f ice.NestedField, types map[string]string) (*column, 
 	child.field.Type = nil
 
 	// The user's type says nothing about an existing column of another one.
-	pinned := pinnedType(types, child.path)
+	pinned, encoding, _ := cutEncoding(pinnedType(types, child.path))
 	child.pinned = pinned != "" && (f.Type == nil || baseType(pinned) == baseType(f.Type.String()))
-	child.pinned = child.pinned || c.pinned && c.kind != kindStruct
+	if child.pinned {
+		child.encoding = encoding
+	} else if c.pinned && c.kind != kindStruct {
+		child.pinned = true
+		if f.Name != "key" {
+			child.encoding = c.encoding
+		}
+	}
 	return child, nil
 }
 

@@ -81,6 +81,19 @@ func (d *decimalScratch) set(s *connect.Schema, v any) (scale int, ok bool) {
 	return 0, ok && logicalOf(s).kind == kindUnknown
 }
 
+// printedFloat returns the float of which a number in JSON is a spelling. A program may print more digits than the fewest that
+// identify it, such as 0.10000000000000001, and the converter then makes a decimal of it.
+func printedFloat(s *connect.Schema, v any) (f float64, ok bool) {
+	d, isDecimal := v.(connect.Decimal)
+	if s != nil || !isDecimal || d.Scale <= 0 {
+		return 0, false
+	}
+
+	text := d.String()
+	f, err := strconv.ParseFloat(text, 64)
+	return f, err == nil && strconv.FormatFloat(f, 'f', d.Scale, 64) == text
+}
+
 func (d *decimalScratch) setFloat(f float64, bits int) (scale int, ok bool) {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
 		return 0, false

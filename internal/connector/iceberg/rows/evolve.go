@@ -239,7 +239,8 @@ func (ev *evolution) addChild(c *column, f field) error {
 	if !child.pinned {
 		return nil
 	}
-	t := parseType(pinnedType(ev.options.Types, child.path), 0)
+	declared, _, _ := cutEncoding(pinnedType(ev.options.Types, child.path))
+	t := parseType(declared, 0)
 	if t == nil {
 		return child.errorf("its type in %s is not valid", KeyTypes)
 	}

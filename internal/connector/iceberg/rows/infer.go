@@ -32,6 +32,8 @@ func (ev *evolution) infer(c *column, s *connect.Schema, v any) error {
 		c.kind = kindString // Spark cannot load a table that has a column of the type time
 	case l.kind != kindUnknown:
 		c.kind = l.kind
+	case isPrintedFloat(s, v):
+		c.kind = kindDouble
 	case s == nil && isDecimal:
 		c.setDecimal(maxDigits, inferredScale(v.(connect.Decimal)))
 	case s == nil && isTime:
@@ -105,6 +107,9 @@ func refineRecord(root *column, in *Input) {
 // refine changes new columns for JSON's integers if a value shows that they are only some of the field's numbers.
 func refine(c *column, v any) {
 	isOpen := c.inferred && c.kind == kindLong
+	if f, ok := printedFloat(nil, v); ok {
+		v = f
+	}
 
 	switch v := v.(type) {
 	case int64:
@@ -130,6 +135,11 @@ func refine(c *column, v any) {
 			}
 		}
 	}
+}
+
+func isPrintedFloat(s *connect.Schema, v any) bool {
+	_, ok := printedFloat(s, v)
+	return ok
 }
 
 // inferredScale leaves room for the later values of a field with fractions, as far as this value's digits allow.

@@ -19,6 +19,13 @@ const remedy = "convert the field with a transform, or rename the table's column
 
 // putLeaf appends a value that is not null, if the column holds it exactly.
 func (e *Encoder) putLeaf(c *column, s *connect.Schema, v any, at levels) error {
+	if c.encoding != (encoding{}) {
+		var err error
+		if s, v, err = e.decode(c, s, v); err != nil {
+			return err
+		}
+	}
+
 	switch c.kind {
 	case kindString:
 		return e.putString(c, s, v, at)
@@ -150,6 +157,11 @@ func (e *Encoder) putFloat(c *column, s *connect.Schema, v any, at levels) error
 	case float32:
 		f = float64(v)
 	default:
+		if printed, ok := printedFloat(s, v); ok {
+			f = printed
+			break
+		}
+
 		scale, ok := e.decimal.set(s, v)
 		if !ok || scale != 0 {
 			return errMismatch(c, s, v)

@@ -24,7 +24,12 @@ func ParseTypes(text string) (map[string]string, error) {
 		}
 
 		types[name] = strings.ToLower(strings.TrimSpace(item[colon+1:]))
-		if parseType(types[name], 0) == nil {
+		typeName, _, isValid := cutEncoding(types[name])
+		if !isValid {
+			return nil, fmt.Errorf("the encoding of %q is not valid; after the slash, a time takes days, seconds, millis, micros "+
+				"or nanos, and binary takes base64", item)
+		}
+		if parseType(typeName, 0) == nil {
 			return nil, fmt.Errorf("the type of %q is not valid; use boolean, int, long, float, double, decimal(P,S) "+
 				"with up to 38 digits, date, time, timestamp, timestamptz, string, uuid, binary, fixed[N], "+
 				"list<T> or map<K,V>", item)
