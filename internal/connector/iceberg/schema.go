@@ -76,13 +76,15 @@ func (t *table) create(ctx context.Context, m mode, records []connect.Record) er
 		return err
 	}
 
-	schema, err := rows.Evolve(nil, 0, t.inputs(m, records), t.rowOptions(m))
+	inputs := t.inputs(m, records)
+	schema, err := rows.Evolve(nil, 0, inputs, t.rowOptions(m))
 	if err != nil {
 		return badRecord{err}
 	}
 
 	spec := *ice.UnpartitionedSpec
 	if text := partitionByOf(t.env.Config, t.name, m); text != "" {
+		schema = withPartitionColumns(schema, text, inputs, t.rowOptions(m))
 		if spec, err = rows.ParseSpec(text, schema); err != nil {
 			return fmt.Errorf("%s: %w", keyPartitionBy, err)
 		}
@@ -98,6 +100,31 @@ func (t *table) create(ctx context.Context, m mode, records []connect.Record) er
 
 	t.env.Logger.Info("created a table", "event", "connect_table_created", "table", t.name.String(), "upserts", m.upserts())
 	return t.adopt(created, began)
+}
+
+// withPartitionColumns returns a new table's schema, extended by the first record that has the columns of a partitioning. Without
+// a schema, a record in which they are null gives them no type.
+func withPartitionColumns(schema *ice.Schema, partitionBy string, inputs []rows.Input, o rows.Options) *ice.Schema {
+	suffices := func(candidate *ice.Schema) bool {
+		_, err := rows.ParseSpec(partitionBy, candidate)
+		return err == nil
+	}
+	if suffices(schema) {
+		return schema
+	}
+
+	for i := range inputs {
+		alone, err := rows.Evolve(schema, 0, inputs[i:i+1], o)
+		if err != nil || !suffices(alone) {
+			continue
+		}
+
+		// The records after it choose between the numeric types.
+		if extended, err := rows.Evolve(schema, 0, inputs[i:], o); err == nil {
+			return extended
+		}
+	}
+	return schema
 }
 
 func (t *table) newProperties() map[string]string {

@@ -37,7 +37,8 @@ func ParseSpec(text string, schema *ice.Schema) (ice.PartitionSpec, error) {
 		source := l.partitionSource(t.source)
 		if source == nil {
 			return ice.PartitionSpec{}, fieldError(t.source, "the table cannot be partitioned by it, because the record "+
-				"has no such field with a simple type outside lists and maps; choose another")
+				"has no such field with a simple type outside lists and maps; choose another, or give a field that is null "+
+				"its type in %s", KeyTypes)
 		}
 		if !t.transform.CanTransform(source.icebergType()) {
 			return ice.PartitionSpec{}, source.errorf("the partition transform %s does not take the type %s; choose "+

@@ -33,3 +33,16 @@ func TestAnEmptyPartitionValueIsABoundOfItsManifest(t *testing.T) {
 		})
 	}
 }
+
+func TestALaterRecordShowsTheTypeOfAPartitionColumn(t *testing.T) {
+	inBubble(t, 1, "delete", func(f *fixture) {
+		f.config[keyPartitionBy] = "region"
+		f.produce(0, nil, map[string]any{"n": int64(1), "region": nil})
+		f.wantError(f.run(), keyTypes)
+
+		f.produce(0, nil, number(2))
+		f.produce(0, nil, map[string]any{"n": int64(3), "region": "north"})
+		f.must(f.run())
+		f.wantRows("n=1", "n=2", "n=3 region=north")
+	})
+}
