@@ -27,6 +27,8 @@ from workers import Pair
 ROUNDS = int(os.environ.get("ROUNDS", "1"))
 SEED = int(os.environ.get("SEED", "1"))
 
+PARTITIONINGS = "year(placed),state", "bucket(id,3),truncate(name,3)", "month(born),name", "hour(exact),truncate(price,500)"
+
 
 class Lake:
     """Has a method for each part."""
@@ -69,9 +71,12 @@ class Lake:
         check("fraction", partial(refuse_fraction, self.readers))
 
     def partitions(self) -> None:
-        for i, spec in enumerate(["day(placed),state", "bucket(id,3),truncate(name,3)", "month(born),name", "hour(exact)", "price"]):
-            table = Table(f"partitioned{i}", self.readers)
-            check(f"partitions/{spec}", partial(copy_avro, self.work, table, SEED, AVRO_FILTERS, f"--partition-by={spec}"))
+        for i, spec in enumerate(PARTITIONINGS):
+            check(f"partitions/{spec}", partial(self.copy_partitioned, Table(f"partitioned{i}", self.readers), spec))
+
+    def copy_partitioned(self, table: Table, spec: str, *flags: str) -> None:
+        filters = {condition: matches for condition, matches in AVRO_FILTERS.items() if condition.split()[0] in spec}
+        copy_avro(self.work, table, SEED, filters, f"--partition-by={spec}", *flags)
 
     def s3(self) -> None:
         with closing(start_minio(self.work)):
@@ -82,9 +87,7 @@ class Lake:
             self.copy_to_store("azure", [PyIceberg(AZURITE_PROPERTIES)], AZURITE_FLAGS)
 
     def copy_to_store(self, name: str, readers: list[Reader], flags: list[str]) -> None:
-        by_day = {condition: matches for condition, matches in AVRO_FILTERS.items() if condition.startswith("placed")}
-        table = Table(f"{name}_avro", readers)
-        check(f"{name}/avro", partial(copy_avro, self.work, table, SEED, by_day, "--partition-by=day(placed),state", *flags))
+        check(f"{name}/avro", partial(self.copy_partitioned, Table(f"{name}_avro", readers), "day(placed)", *flags))
         check(f"{name}/compacted", partial(copy_compacted, Table(f"{name}_compacted", readers), SEED, ROUNDS, *flags))
 
     def logins(self) -> None:

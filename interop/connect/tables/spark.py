@@ -44,9 +44,14 @@ class Spark:
         store = str(self.work / "spark-trust.p12")
         run("keytool", "-importcert", "-noprompt", "-file", authority, "-keystore", store, "-storepass", "changeit")
 
-        system = self.root.sparkContext._jvm.System
-        system.setProperty("javax.net.ssl.trustStore", store)
-        system.setProperty("javax.net.ssl.trustStorePassword", "changeit")
+        jvm = self.root.sparkContext._jvm
+        jvm.System.setProperty("javax.net.ssl.trustStore", store)
+        jvm.System.setProperty("javax.net.ssl.trustStorePassword", "changeit")
+
+        # The default context has read those properties at its first use.
+        context = jvm.javax.net.ssl.SSLContext.getInstance("TLS")
+        context.init(None, None, None)
+        jvm.javax.net.ssl.SSLContext.setDefault(context)
 
     def sql(self, lines: str, statement: str) -> Any:
         """Runs a statement in the catalog of a command line, and returns an Arrow table."""
