@@ -1,6 +1,7 @@
 package nodeconfig
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -43,7 +44,7 @@ func TestAFileForAivensPluginDescribesTheStore(t *testing.T) {
 		PathStyle:   true,
 		Credentials: aws.Credentials{AccessKeyID: "id", SecretAccessKey: "hunter2"},
 	}
-	if *cfg.Store != want || len(cfg.Warnings) > 0 || !slices.Contains(cfg.NoEffect, "rsm.config.chunk.size") {
+	if !reflect.DeepEqual(*cfg.Store, want) || len(cfg.Warnings) > 0 || !slices.Contains(cfg.NoEffect, "rsm.config.chunk.size") {
 		t.Errorf("got %+v with warnings %q", *cfg.Store, cfg.Warnings)
 	}
 }
