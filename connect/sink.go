@@ -66,6 +66,9 @@ type Topic struct {
 	Starts, Ends []int64
 	// CleanupPolicy is the topic's cleanup.policy. It is empty if the task lacks the right DescribeConfigs.
 	CleanupPolicy string
+	// DeleteRetention is the topic's delete.retention.ms, the time for which compaction keeps a tombstone. It is known only together
+	// with CleanupPolicy.
+	DeleteRetention time.Duration
 }
 
 // Restore returns what a restore of the cluster has done to a partition, which is named as in [Record.Origin]. The worker

@@ -3,9 +3,13 @@ package iceberg
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/klamm/klamm/connect"
 )
+
+// rebuild is the remedy for a table that differs from its topic. Without --files, a new table would continue the old one.
+const rebuild = "for a table that has only what the topic has, run klamm table delete with --files, and create it again"
 
 // partition is a partition of a topic that the task has been assigned.
 type partition struct {
@@ -23,6 +27,7 @@ type partition struct {
 	backlogEnd int64
 	// inherited is the offset up to which Apache's sink has added records after the stored position, or 0.
 	inherited int64
+	pace      pace
 }
 
 // advance notes that the task has handled the records from one offset up to another.
@@ -74,12 +79,18 @@ func newPartition(ctx context.Context, env connect.SinkEnv, t *table, name conne
 		position:       position{topicID: topic.ID, restore: restore.ID, next: -1},
 		first:          -1,
 		backlogEnd:     topic.Ends[name.Partition],
+		pace:           pace{caughtUp: time.Now(), end: -1},
 	}
 
 	switch {
 	case isStored && stored.topicID == topic.ID:
 		p.first = t.progress.first[name]
 		p.next, err = continueAfter(env, t, name.Topic, stored, restore)
+
+		p.caughtUp = stored.caughtUp
+		if stored.caughtUp != 0 && p.next < p.backlogEnd {
+			p.pace.caughtUp = time.Unix(stored.caughtUp, 0)
+		}
 
 		// The connector may have run in Java in between, whose offsets have no note.
 		if t.handOver.sharesGroup && group != nil && group.tableUUID == "" && stored.restore == restore.ID && group.next > p.next {
@@ -118,7 +129,7 @@ func continueAfter(env connect.SinkEnv, t *table, topic string, stored position,
 		Position: fmt.Sprintf("topic %s in restore %s", topic, restore.ID),
 		Cause: fmt.Sprintf("the cluster was restored, and table %s has later records, which the topic has lost; if you accept that, "+
 			"the table keeps them, and continues with the records that were written after the restore", t.name),
-		Remedy: "for a table that equals the topic, delete it and create it again",
+		Remedy: rebuild,
 	})
 }
 
@@ -128,7 +139,7 @@ func otherTopic(t *table, topic, storedID string) connect.Loss {
 		Cause: fmt.Sprintf("table %s has the records of another topic with this name, whose id is %s; if you accept that, it keeps "+
 			"them, and continues at the group's offsets or else at the topic's beginning, which repeats records of a copied topic",
 			t.name, storedID),
-		Remedy: "for a table that equals the topic, delete it and create it again",
+		Remedy: rebuild,
 	}
 }
 

@@ -45,6 +45,9 @@ type keyColumn struct {
 type position struct {
 	topicID, restore string
 	next             int64
+	// caughtUp is a time, in Unix seconds, at which the partition had no deletes after next for the rows that the table has. It is 0
+	// unless compaction could remove those.
+	caughtUp int64
 }
 
 type storedProgress struct {
@@ -56,8 +59,8 @@ type storedProgress struct {
 	Topics       []storedTopic `json:"topics"`
 }
 
-// storedTopic has the partitions of a topic that share an id and a restore. Next and First have one number for each partition, which
-// is -1 for the others.
+// storedTopic has the partitions of a topic that share an id and a restore. Next, First and CaughtUp have one number for each
+// partition. Next is -1 for the others.
 type storedTopic struct {
 	Name    string  `json:"name"`
 	ID      string  `json:"id,omitempty"`
@@ -65,6 +68,8 @@ type storedTopic struct {
 	Next    []int64 `json:"next"`
 	First   []int64 `json:"first,omitempty"`
 	Sizes   []int   `json:"sizes,omitempty"`
+
+	CaughtUp []int64 `json:"caughtUp,omitempty"`
 }
 
 func newProgress() *progress {
@@ -102,7 +107,12 @@ func parseProgress(text string) (*progress, error) {
 			}
 
 			partition := connect.TopicPartition{Topic: topic.Name, Partition: int32(i)}
-			p.positions[partition] = position{topicID: topic.ID, restore: topic.Restore, next: next}
+			at := position{topicID: topic.ID, restore: topic.Restore, next: next}
+			if i < len(topic.CaughtUp) {
+				at.caughtUp = topic.CaughtUp[i]
+			}
+
+			p.positions[partition] = at
 			if i < len(topic.First) {
 				p.first[partition] = max(topic.First[i], 0)
 			}
@@ -170,6 +180,11 @@ func (p *progress) topics() []storedTopic {
 		others := slices.Repeat([]int64{-1}, int(partition.Partition)-len(last.Next))
 		last.Next = append(append(last.Next, others...), at.next)
 		last.First = append(append(last.First, others...), p.first[partition])
+
+		if at.caughtUp != 0 {
+			zeros := make([]int64, int(partition.Partition)-len(last.CaughtUp))
+			last.CaughtUp = append(append(last.CaughtUp, zeros...), at.caughtUp)
+		}
 	}
 	return topics
 }
@@ -196,7 +211,8 @@ func progressOf(t *metadata.Table) (_ *progress, undone int64, _ error) {
 		current.positions[partition] = at
 	}
 
-	if maps.Equal(current.positions, p.positions) { // only maintenance was undone
+	sameOffset := func(a, b position) bool { return a.topicID == b.topicID && a.restore == b.restore && a.next == b.next }
+	if maps.EqualFunc(current.positions, p.positions, sameOffset) { // only maintenance was undone
 		return current, 0, nil
 	}
 	return current, p.snapshot, nil

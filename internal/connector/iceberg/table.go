@@ -50,6 +50,8 @@ type table struct {
 	commits  commits
 	handOver handOver
 	upkeep   upkeep
+	// askedEnds is when trackPace last asked for the ends of the partitions.
+	askedEnds time.Time
 }
 
 // buffer has the changes that are not committed yet.

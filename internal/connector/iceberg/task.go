@@ -177,6 +177,10 @@ func (t *task) put(ctx context.Context, p *partition, records []connect.Record) 
 			p.Topic, p.Partition, r.Origin.Offset)
 	}
 
+	if err := p.checkTombstones(r.Origin.Offset); err != nil {
+		return err
+	}
+
 	err := p.table.put(ctx, p, records[t.handled:], &t.change)
 	if bad, isBad := errors.AsType[badRecord](err); isBad {
 		t.rejected[t.handled] = p.table.wrap(bad.error)
@@ -224,11 +228,18 @@ func (t *task) Flush(ctx context.Context, next map[connect.TopicPartition]int64)
 	for name, offset := range next {
 		if p := t.partitions[name]; p != nil {
 			p.passMove(offset)
+			if err := p.checkTombstones(offset); err != nil {
+				return nil, err
+			}
 			p.advance(offset, offset)
 		}
 	}
 
 	now := time.Now()
+	for _, target := range t.tables {
+		target.trackPace(ctx, now)
+	}
+
 	if err := t.commit(ctx, func(target *table) bool { return target.isDue(now) }); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,9 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"math"
+	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -37,8 +40,7 @@ func (s *sink) findTopic(ctx context.Context, name string) (topic connect.Topic,
 			topic.Ends[partition] = ends[name][partition].Offset
 		}
 
-		topic.CleanupPolicy, err = cleanupPolicy(ctx, cl, name)
-		return err
+		return readCleanup(ctx, cl, name, &topic)
 	})
 	if err != nil {
 		return connect.Topic{}, KafkaError(fmt.Errorf("describe topic %s: %w", name, err))
@@ -47,27 +49,40 @@ func (s *sink) findTopic(ctx context.Context, name string) (topic connect.Topic,
 	return topic, nil
 }
 
-// cleanupPolicy returns "" if the client may not read the topic's settings.
-func cleanupPolicy(ctx context.Context, cl *client.Client, topic string) (string, error) {
-	described, err := cl.Admin.DescribeTopicConfigs(ctx, topic)
+// readCleanup fills in how a topic is cleaned up, unless the client may not read its settings.
+func readCleanup(ctx context.Context, cl *client.Client, name string, topic *connect.Topic) error {
+	described, err := cl.Admin.DescribeTopicConfigs(ctx, name)
 	if _, isDenied := errors.AsType[*kadm.AuthError](err); isDenied {
-		return "", nil
+		return nil
 	}
 	if err != nil {
-		return "", err
+		return err
 	}
 
 	for _, resource := range described {
 		if resource.Err != nil && !errors.Is(resource.Err, kerr.TopicAuthorizationFailed) {
-			return "", resource.Err
+			return resource.Err
 		}
 
 		for _, c := range resource.Configs {
-			if c.Key == "cleanup.policy" {
-				return c.MaybeValue(), nil
+			switch c.Key {
+			case "cleanup.policy":
+				topic.CleanupPolicy = c.MaybeValue()
+			case "delete.retention.ms":
+				topic.DeleteRetention = parseRetention(c.MaybeValue())
 			}
 		}
 	}
 
-	return "", nil
+	return nil
+}
+
+// parseRetention takes milliseconds. Redpanda writes -1 for no limit.
+func parseRetention(text string) time.Duration {
+	ms, _ := strconv.ParseInt(text, 10, 64)
+	if ms < 0 || ms > int64(math.MaxInt64/time.Millisecond) {
+		return math.MaxInt64
+	}
+
+	return time.Duration(ms) * time.Millisecond
 }
