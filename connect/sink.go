@@ -145,3 +145,11 @@ type PartitionOwner interface {
 	// Revoke is called when the task loses partitions. The task discards what it has buffered for them.
 	Revoke(partitions []TopicPartition)
 }
+
+// TopicChecker is a [PartitionOwner] that stores [Topic.ID] with its offsets, and never applies them to another topic. If its topic
+// is created again, the worker starts it again. Any other owner stays failed until an operator restarts it.
+type TopicChecker interface {
+	PartitionOwner
+	// ChecksTopicIDs only marks the task, and is never called.
+	ChecksTopicIDs()
+}

@@ -95,6 +95,9 @@ func (t *task) Assign(ctx context.Context, added []connect.TopicPartition) (map[
 	return starts, nil
 }
 
+// ChecksTopicIDs implements connect.TopicChecker.
+func (t *task) ChecksTopicIDs() {}
+
 func (t *task) tableOf(topic string) *table {
 	name := Sink{}.TableOf(t.env.Config, topic)
 	if t.tables[name.String()] == nil {

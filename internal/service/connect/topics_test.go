@@ -159,6 +159,24 @@ func TestASinkWithItsOwnOffsetsWaitsForAnOperatorWhenItsTopicIsCreatedAgain(t *t
 	target.await(t, "in:old in:new")
 }
 
+// checksTopics is a sink's task that would notice offsets of another topic.
+type checksTopics struct{ keepsOffsets }
+
+func (checksTopics) ChecksTopicIDs() {}
+
+func TestASinkThatChecksItsTopicStartsAgainWhenThatIsCreatedAgain(t *testing.T) {
+	target := &syncBuffer{}
+	wrap := func(task sdk.SinkTask) sdk.SinkTask { return checksTopics{keepsOffsets{task}} }
+	c := newCluster(t, sink{put: recordTo(target), wrap: wrap})
+	c.produce("in", "=old")
+	w := c.start()
+	w.put("s", "Sink", "topics=in")
+	target.await(t, "in:old")
+
+	c.recreateInput("=new")
+	target.await(t, "in:old in:new")
+}
+
 func (c *cluster) recreateInput(keysAndValues ...string) {
 	c.t.Helper()
 	c.deleteTopic("in")

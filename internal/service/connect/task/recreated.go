@@ -26,8 +26,10 @@ func (s *sink) topicGone(cl *kgo.Client, fetches kgo.Fetches, topic string) erro
 			return nil
 		}
 
-		reason = fmt.Errorf("topic %s was deleted and created again, and the target may have offsets of the old topic; "+
-			"%w, so first give the connector a new target or remove those offsets", topic, ErrNeedsOperator)
+		if _, checks := s.task.(connect.TopicChecker); !checks {
+			reason = fmt.Errorf("topic %s was deleted and created again, and the target may have offsets of the old topic; "+
+				"%w, so first give the connector a new target or remove those offsets", topic, ErrNeedsOperator)
+		}
 	}
 
 	// The old records cannot be read again, so this is the last chance to store them.
