@@ -36,14 +36,13 @@ func (t *table) storedMode() (mode, error) {
 	for _, column := range t.progress.key {
 		// The field would get a new column, in which no old row has its key.
 		if name, _ := t.Metadata.Schema().FindColumnName(column.ID); column.ID != 0 && name != column.Name {
-			return mode{}, fmt.Errorf("its key's column %q was renamed or dropped; undo that, or delete the table and create it again",
-				column.Name)
+			return mode{}, fmt.Errorf("its key's column %q was renamed or dropped; undo that, or %s", column.Name, recreate)
 		}
 		key = append(key, column.Name)
 	}
 	m := mode{key: key, keyFromValue: t.progress.keyFromValue}
 
-	const remedy = "change it back, or delete the table and create it again"
+	const remedy = "change it back, or " + recreate
 	upserts, isChosen := chosenUpserts(t.env.Config)
 	chosenKey := idColumnsOf(t.env.Config, t.name)
 

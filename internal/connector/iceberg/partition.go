@@ -8,8 +8,12 @@ import (
 	"github.com/klamm/klamm/connect"
 )
 
-// rebuild is the remedy for a table that differs from its topic. Without --files, a new table would continue the old one.
-const rebuild = "for a table that has only what the topic has, run klamm table delete with --files, and create it again"
+const (
+	// recreate names --files, because without it a new table would continue the old one, and stop again.
+	recreate = "delete the table with --files and create it again, from the records that the topic still has"
+	// rebuild is the remedy for a table that differs from its topic.
+	rebuild = "for a table that equals the topic, " + recreate
+)
 
 // partition is a partition of a topic that the task has been assigned.
 type partition struct {

@@ -242,7 +242,7 @@ func earlierProgress(t *metadata.Table) (*progress, error) {
 
 	if oldest != nil && oldest.ParentID != nil {
 		return nil, fmt.Errorf("it was rolled back to snapshot %d, and the snapshots that say which records that has are expired; "+
-			"make a later snapshot the current one, or delete the table and create it again", t.Current().ID)
+			"make a later snapshot the current one, or %s", t.Current().ID, recreate)
 	}
 	return newProgress(), nil
 }
