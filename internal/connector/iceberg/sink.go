@@ -68,7 +68,17 @@ func (s Sink) Check(ctx context.Context, env connect.Env) error {
 	if topics := env.Config.List("topics"); len(topics) > 0 {
 		topic = topics[0]
 	}
-	return tables.Check(ctx, s.TableOf(env.Config, topic))
+
+	name := s.TableOf(env.Config, topic)
+	if err := tables.Check(ctx, name); err != nil {
+		return err
+	}
+
+	if existing, err := tables.Load(ctx, name); err == nil { // the tasks report any other error than a missing table
+		warnOfOtherTopics(env, name, existing.Metadata)
+		warnOfOtherTypes(env, name, existing.Metadata)
+	}
+	return nil
 }
 
 // OpenSink implements connect.Sink.
