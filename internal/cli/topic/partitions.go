@@ -49,7 +49,8 @@ Any other number needs confirmation if the topic has keys. So does a compacted t
 		} else if *to < 1 {
 			return app.Usage(c, "--to %d: a topic needs at least one partition", *to)
 		}
-		return app.RunWith(a, c, topics.FindOne, args[0], func(ctx context.Context, cl *client.Client, t kadm.TopicDetail) error {
+
+		err := app.RunWith(a, c, topics.FindOne, args[0], func(ctx context.Context, cl *client.Client, t kadm.TopicDetail) error {
 			want := int(*to)
 			if more > 0 {
 				want = len(t.Partitions) + more
@@ -76,11 +77,14 @@ Any other number needs confirmation if the topic has keys. So does a compacted t
 			if !*wait || *dry {
 				return nil
 			}
-			if err := everywhere(ctx, a, cl, map[string]int{t.Topic: want}); err != nil {
-				return err
-			}
-			return awaitLine(ctx, a, cl, t.Topic)
+			return everywhere(ctx, a, cl, map[string]int{t.Topic: want})
 		})
+		if err != nil || !*wait || *dry {
+			return err
+		}
+
+		// Producers take minutes to switch, which is longer than the time limit of the steps above.
+		return a.RunLong(c, func(ctx context.Context, cl *client.Client) error { return awaitLine(ctx, a, cl, args[0]) })
 	}
 	return c
 }
