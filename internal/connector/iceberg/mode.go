@@ -120,8 +120,8 @@ func (t *table) upsertMode(first *change) (mode, error) {
 	}
 
 	if first.Key == nil {
-		return mode{}, badRecord{fmt.Errorf("it has no key, which upserts need; name the fields that identify a row in %s, "+
-			"or set %s=false for a row for each record", keyIDColumns, keyUpserts)}
+		return mode{}, badRecord{fmt.Errorf("it has no key, which upserts need; name the fields that identify a row in %s (--key), "+
+			"or set %s=false (--append) for a row for each record", keyIDColumns, keyUpserts)}
 	}
 
 	key, err := rows.KeyColumns(&first.Input)
@@ -133,6 +133,10 @@ func (t *table) upsertMode(first *change) (mode, error) {
 
 // checkTopics returns an error unless the table's topics have a known order, and a single writer where that is needed.
 func (t *table) checkTopics() error {
+	if err := checkSameTopics(t.env.Config, t.progress); err != nil {
+		return err
+	}
+
 	names := slices.Sorted(maps.Keys(t.topics))
 	for partition := range t.progress.positions {
 		if !slices.Contains(names, partition.Topic) {

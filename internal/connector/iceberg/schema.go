@@ -166,6 +166,20 @@ func (t *table) evolve(ctx context.Context, m mode, records []connect.Record, re
 	return t.recoverFrom(ctx, t.commitChange(ctx, metadata.Change{Schema: schema}))
 }
 
+// retire tries once to rename the column that has refused a record, so that one of the declared type can take its place. It returns
+// the reason for the refusal if there is no such column.
+func (t *table) retire(ctx context.Context, reason error) error {
+	if !t.env.Config.Bool(keyEvolve) || !t.env.Config.IsSet(keyTypes) {
+		return reason
+	}
+
+	schema := rows.Retire(t.Metadata.Schema(), t.Metadata.Spec(), reason, t.rowOptions(t.mode))
+	if schema == nil {
+		return reason
+	}
+	return t.recoverFrom(ctx, t.commitChange(ctx, metadata.Change{Schema: schema}))
+}
+
 // inputs returns the rows among some records of the table's first topic. The first record is one.
 func (t *table) inputs(m mode, records []connect.Record) (inputs []rows.Input) {
 	var c change

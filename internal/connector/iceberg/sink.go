@@ -13,6 +13,7 @@ package iceberg
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -74,8 +75,13 @@ func (s Sink) Check(ctx context.Context, env connect.Env) error {
 		return err
 	}
 
-	if existing, err := tables.Load(ctx, name); err == nil { // the tasks report any other error than a missing table
-		warnOfOtherTopics(env, name, existing.Metadata)
+	// The tasks report any other error than a missing table.
+	if existing, err := tables.Load(ctx, name); err == nil {
+		p, _ := parseProgress(existing.Metadata.Properties[keyProgress])
+		if err := checkSameTopics(env.Config, p); err != nil {
+			return fmt.Errorf("table %s: %w", name, err)
+		}
+
 		warnOfOtherTypes(env, name, existing.Metadata)
 	}
 	return nil

@@ -277,6 +277,9 @@ func (t *table) put(ctx context.Context, p *partition, records []connect.Record,
 		} else {
 			err = t.recoverFrom(ctx, err)
 		}
+		if _, isBad := errors.AsType[badRecord](err); isBad {
+			err = t.retire(ctx, err)
+		}
 		if err != nil {
 			return err
 		}

@@ -261,5 +261,13 @@ func (c *column) errorf(format string, args ...any) error { return fieldError(c.
 
 // fieldError shortens the name, which may come from a record.
 func fieldError(path, format string, args ...any) error {
-	return fmt.Errorf("field %.300q: %w", path, fmt.Errorf(format, args...))
+	return pathError{error: fmt.Errorf("field %.300q: %w", path, fmt.Errorf(format, args...)), path: path}
 }
+
+// pathError is about the field with a dotted name.
+type pathError struct {
+	error
+	path string
+}
+
+func (e pathError) Unwrap() error { return e.error }

@@ -77,7 +77,8 @@ func (ev *evolution) verified(old *ice.Schema, in *Input) (*ice.Schema, error) {
 	err = e.Encode(in, &Row{})
 	if errors.Is(err, ErrEvolve) {
 		// The caller must not evolve again.
-		return nil, errors.New(err.Error() + ", and Iceberg does not allow that change; " + remedy)
+		refused, _ := errors.AsType[pathError](err)
+		return nil, pathError{error: errors.New(err.Error() + ", and Iceberg does not allow that change; " + remedy), path: refused.path}
 	}
 	return schema, err
 }

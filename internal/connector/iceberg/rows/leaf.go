@@ -15,8 +15,8 @@ import (
 )
 
 // remedy is what helps if a value does not fit its column, whose type cannot change.
-const remedy = "convert the field with a transform, or give it a type in " + KeyTypes + ", which applies only to a new table, " +
-	"or after you have renamed the column in a REST catalog"
+const remedy = "convert the field with a transform, or give it another type in " + KeyTypes + ", which starts a new column " +
+	"and renames the old one"
 
 // putLeaf appends a value that is not null, if the column holds it exactly.
 func (e *Encoder) putLeaf(c *column, s *connect.Schema, v any, at levels) error {
