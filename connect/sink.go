@@ -66,8 +66,8 @@ type Topic struct {
 	Starts, Ends []int64
 	// CleanupPolicy is the topic's cleanup.policy. It is empty if the task lacks the right DescribeConfigs.
 	CleanupPolicy string
-	// DeleteRetention is the topic's delete.retention.ms, the time for which compaction keeps a tombstone. It is known only together
-	// with CleanupPolicy.
+	// DeleteRetention is the topic's delete.retention.ms, the time for which compaction keeps a tombstone. It is known
+	// only together with CleanupPolicy.
 	DeleteRetention time.Duration
 }
 
@@ -146,8 +146,8 @@ type PartitionOwner interface {
 	Revoke(partitions []TopicPartition)
 }
 
-// TopicChecker is a [PartitionOwner] that stores [Topic.ID] with its offsets, and never applies them to another topic. If its topic
-// is created again, the worker starts it again. Any other owner stays failed until an operator restarts it.
+// TopicChecker is a [PartitionOwner] that stores [Topic.ID] with its offsets, and never applies them to another topic. If
+// its topic is created again, the worker starts it again. Any other owner stays failed until an operator restarts it.
 type TopicChecker interface {
 	PartitionOwner
 	// ChecksTopicIDs only marks the task, and is never called.

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// TableKeeper is a sink that writes topics into Iceberg tables. The worker describes them to "klamm table" and the console, and
-// serves those that are in no other catalog through Iceberg's REST protocol. Its converters keep what Java's would lose, such as the
-// nanoseconds of a time.Time from Protobuf.
+// TableKeeper is a sink that writes topics into Iceberg tables. The worker describes them to "klamm table" and the
+// console, and serves those that are in no other catalog through Iceberg's REST protocol. Its converters keep what
+// Java's would lose, such as the nanoseconds of a time.Time from Protobuf.
 type TableKeeper interface {
 	// TableOf names the table that gets the records of a topic, which is named as in [Record.Origin]. It does no I/O.
 	TableOf(config Config, topic string) TableName

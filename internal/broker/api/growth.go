@@ -40,7 +40,9 @@ func (api *growthAPI) answer(ctx context.Context, encoded []byte, r *rpc.Reply) 
 }
 
 // describe answers a growth.Query with the topics, groups and producers that the client may see. It adds the field to tags.
-func (api *growthAPI) describe(ctx context.Context, c *rpc.Call, image *metadata.Image, encoded []byte, tags *wire.Tags) *wire.Tags {
+func (api *growthAPI) describe(
+	ctx context.Context, c *rpc.Call, image *metadata.Image, encoded []byte, tags *wire.Tags,
+) *wire.Tags {
 	var query growth.Query
 	if api.engine == nil || json.Unmarshal(encoded, &query) != nil {
 		return tags

@@ -112,15 +112,19 @@ func draftFlags(c *cobra.Command) func(topic string) (tables.Draft, error) {
 	var d tables.Draft
 	f := c.Flags()
 	f.StringVar(&d.Name, "name", "", "the table's `NAMESPACE.TABLE` (default: the topic's name in the namespace default)")
-	f.StringVar(&d.Warehouse, "warehouse", "", "the `URL` or directory for the files (default: the worker's klamm.connect.warehouse)")
-	f.StringVar(&d.Catalog, "catalog", "", "keep the table in the REST catalog at this `URL`; --warehouse is then its name for one")
+	f.StringVar(&d.Warehouse, "warehouse", "",
+		"the `URL` or directory for the files (default: the worker's klamm.connect.warehouse)")
+	f.StringVar(&d.Catalog, "catalog", "",
+		"keep the table in the REST catalog at this `URL`; --warehouse is then its name for one")
 	appends := f.Bool("append", false, "add a row for each record, even of a compacted topic")
 	upserts := f.Bool("upsert", false, "keep one row for each key")
 	f.StringSliceVar(&d.Key, "key", nil, "the `COLUMNS` that identify a row, instead of the record's key; implies --upsert")
-	f.StringVar(&d.PartitionBy, "partition-by", "", "`EXPRESSIONS` such as 'day(created),region' (default for appends: day(_timestamp))")
+	f.StringVar(&d.PartitionBy, "partition-by", "",
+		"`EXPRESSIONS` such as 'day(created),region' (default for appends: day(_timestamp))")
 	interval := app.DurationFlag(c, "interval", 0, "the time between commits (default 1m)")
 	f.StringArrayVar(&d.Types, "type", nil, "Iceberg's type for a column, as `COLUMN:TYPE` (repeatable)")
-	format := f.String("format", "", "the format of the values, if the topic does not show it: "+strings.Join(tables.Formats(), ", "))
+	format := f.String("format", "",
+		"the format of the values, if the topic does not show it: "+strings.Join(tables.Formats(), ", "))
 	pairs := f.StringArrayP("config", "c", nil, "setting of the connector as key=value (repeatable)")
 
 	_ = c.RegisterFlagCompletionFunc("format", app.CompleteValues(tables.Formats()...))
@@ -172,8 +176,10 @@ func printCreated(a *app.App, form *app.Form, result created, dry *bool) error {
 	}
 
 	l := app.List[created]{
-		Items:   []created{result},
-		Columns: []app.Column[created]{{Name: "name"}, {Name: "topic"}, {Name: "connector"}, {Name: "key_format"}, {Name: "value_format"}},
+		Items: []created{result},
+		Columns: []app.Column[created]{
+			{Name: "name"}, {Name: "topic"}, {Name: "connector"}, {Name: "key_format"}, {Name: "value_format"},
+		},
 	}
 	return app.PrintPages(a, form, 1, l, func(w io.Writer, result created) {
 		if *dry {

@@ -69,5 +69,6 @@ func describeFiles(t herder.TableInfo) string {
 	if t.Stored == nil {
 		return "any files that it has"
 	}
-	return fmt.Sprintf("its %s (%s) at %s", humanize.Count(t.Stored.Rows, "row"), humanize.Bytes(t.Stored.Bytes), t.Stored.Location)
+	return fmt.Sprintf("its %s (%s) at %s",
+		humanize.Count(t.Stored.Rows, "row"), humanize.Bytes(t.Stored.Bytes), t.Stored.Location)
 }

@@ -246,7 +246,8 @@ func (e *explainer) causesOfGroups(
 		if len(found) > 0 && g.Lag > 0 && worst(found).State == Stuck && jobs().isPaused(g.Group) {
 			found = []Cause{jobs().pausedCause(g)}
 		}
-		if len(found) > 0 && g.Lag > 0 && len(held) == 0 && worst(found).State == Stuck && jobs().isBuffering(g.Group, len(g.Members)) {
+		if len(found) > 0 && g.Lag > 0 && len(held) == 0 && worst(found).State == Stuck &&
+			jobs().isBuffering(g.Group, len(g.Members)) {
 			found = []Cause{jobs().bufferingCause(g)}
 		}
 		if k, isCopy := mirrorCause(ctx, e.cl, len(g.Members), own); isCopy {

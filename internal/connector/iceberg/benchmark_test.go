@@ -25,11 +25,15 @@ func BenchmarkSink(b *testing.B) {
 				}
 			}
 
-			config, err := Sink{}.Definition().Parse(map[string]string{prefixCatalog + "warehouse": "s3://lake", keyUpserts: upserts})
+			config, err := Sink{}.Definition().Parse(map[string]string{
+				prefixCatalog + "warehouse": "s3://lake",
+				keyUpserts:                  upserts,
+			})
 			check(err)
 
 			tables := catalog.InWarehouse(warehouse.Over(objectstore.NewMemory()), "s3://lake")
-			task := newTask(context.Background(), connect.SinkEnv{Env: connect.Env{Config: config, Logger: slog.New(slog.DiscardHandler)}},
+			task := newTask(context.Background(),
+				connect.SinkEnv{Env: connect.Env{Config: config, Logger: slog.New(slog.DiscardHandler)}},
 				tables, defaultLimits())
 			defer task.Close()
 

@@ -87,8 +87,8 @@ func (t *table) hasBacklog() bool {
 	return false
 }
 
-// commit adds the buffer's changes and the partitions' positions to the table, in one snapshot. After a retriable error, it must be
-// called again before the table takes another record.
+// commit adds the buffer's changes and the partitions' positions to the table, in one snapshot. After a retriable
+// error, it must be called again before the table takes another record.
 func (t *table) commit(ctx context.Context) error {
 	if !t.commits.isOpen && !t.isAhead() {
 		return nil
@@ -117,8 +117,8 @@ func (t *table) commit(ctx context.Context) error {
 	}
 }
 
-// recoverFrom loads the table if an error means that the task's version of it is old, and then returns nil for another attempt. A file of
-// that version is missing if another program has replaced its snapshot and expired it.
+// recoverFrom loads the table if an error means that the task's version of it is old, and then returns nil for another
+// attempt. A file of that version is missing if another program has replaced its snapshot and expired it.
 func (t *table) recoverFrom(ctx context.Context, err error) error {
 	if errors.Is(err, catalog.ErrConflict) {
 		return t.pauseAndLoad(ctx)
@@ -154,8 +154,9 @@ func (t *table) comparePositions() (landed bool, _ error) {
 	}
 
 	if behind != nil && moved != nil {
-		return false, fmt.Errorf("another task has committed records of topic %s, partition %d; this one starts again at the table's "+
-			"offsets. If that keeps happening, two connectors write the table", moved.Topic, moved.Partition)
+		return false, fmt.Errorf("another task has committed records of topic %s, partition %d; "+
+			"this one starts again at the table's offsets. If that keeps happening, two connectors write the table",
+			moved.Topic, moved.Partition)
 	}
 	return behind == nil, nil
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/klamm/klamm/internal/connector/iceberg/rows"
 )
 
-// checkSameTopics refuses a table that has only the rows of other topics, as when a new table gets the name of a deleted one whose
-// files were kept. p may be nil.
+// checkSameTopics refuses a table that has only the rows of other topics, as when a new table gets the name of a
+// deleted one whose files were kept. p may be nil.
 func checkSameTopics(c connect.Config, p *progress) error {
 	topics := c.List("topics")
 	if p == nil || len(topics) == 0 {
@@ -23,8 +23,8 @@ func checkSameTopics(c connect.Config, p *progress) error {
 	if len(stored) == 0 || slices.ContainsFunc(stored, func(topic string) bool { return slices.Contains(topics, topic) }) {
 		return nil
 	}
-	return fmt.Errorf("it exists already, with the rows of topic %s; choose another name, or list that topic too to mix their rows",
-		stored[0])
+	return fmt.Errorf("it exists already, with the rows of topic %s; "+
+		"choose another name, or list that topic too to mix their rows", stored[0])
 }
 
 // warnOfOtherTypes names the declared types that have no effect yet, because their columns exist.

@@ -281,7 +281,9 @@ func (w *worker) poll(most int) error {
 	var batch []connect.Record
 	next := maps.Clone(w.next)
 
-	for _, name := range slices.SortedFunc(maps.Keys(next), func(a, b connect.TopicPartition) int { return int(a.Partition - b.Partition) }) {
+	for _, name := range slices.SortedFunc(maps.Keys(next), func(a, b connect.TopicPartition) int {
+		return int(a.Partition - b.Partition)
+	}) {
 		log := w.f.logs[name.Partition]
 		end := min(next[name]+int64(most), int64(len(log)))
 

@@ -175,7 +175,8 @@ func (t *table) checkAnnouncements(ctx context.Context, topic, group string, rem
 	err = t.env.Cluster.Read(ctx, topic, from, func(value []byte) {
 		switch event, err := decoder.decode(value); {
 		case err != nil:
-			found = cmp.Or(found, fmt.Errorf("the control topic %s has a record that is not from Apache's sink: %w", topic, fs.ErrNotExist))
+			found = cmp.Or(found,
+				fmt.Errorf("the control topic %s has a record that is not from Apache's sink: %w", topic, fs.ErrNotExist))
 		case event.group == group && event.announces(t.name):
 			found = fmt.Errorf("%w, whose records would be lost; set klamm.runtime=java until that has committed, which is "+
 				"surest while the topics get no records, and then klamm.runtime=klamm again", errUncommitted)

@@ -178,7 +178,8 @@ func FuzzControlEvent(f *testing.F) {
 	}
 
 	event, err := new(eventDecoder).decode(record)
-	if table := (connect.TableName{Namespace: []string{"shop"}, Name: "moved"}); event.group != "connect-moved" || !event.announces(table) {
+	if table := (connect.TableName{Namespace: []string{"shop"}, Name: "moved"}); event.group != "connect-moved" ||
+		!event.announces(table) {
 		f.Fatalf("got %+v, %v", event, err)
 	}
 

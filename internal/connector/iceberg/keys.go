@@ -40,12 +40,17 @@ func keys() []connect.Key {
 		return connect.Key{Name: name, Type: connect.KeyBoolean, Default: value, Doc: doc}
 	}
 	onlyInJava := func(name, usual, remedy string) connect.Key {
-		return connect.Key{Name: name, Importance: connect.Low, Doc: "Only for Apache's sink.", Validate: func(value string) error {
-			if strings.EqualFold(value, usual) {
-				return nil
-			}
-			return notBuiltIn(remedy)
-		}}
+		return connect.Key{
+			Name:       name,
+			Importance: connect.Low,
+			Doc:        "Only for Apache's sink.",
+			Validate: func(value string) error {
+				if strings.EqualFold(value, usual) {
+					return nil
+				}
+				return notBuiltIn(remedy)
+			},
+		}
 	}
 
 	const routing = "leave out " + keyTables + ", so that each topic has its own table"
@@ -54,21 +59,36 @@ func keys() []connect.Key {
 			Name: keyTables, Importance: connect.High, Validate: checkTables,
 			Doc: "The table for all topics, as NAMESPACE.TABLE. Without it, each topic has a table with its name.",
 		},
-		{Name: keyNamespace, Default: "default", Validate: checkLevels, Doc: "The namespace of the tables that are named after topics."},
+		{
+			Name:     keyNamespace,
+			Default:  "default",
+			Validate: checkLevels,
+			Doc:      "The namespace of the tables that are named after topics.",
+		},
 		{
 			Name: prefixCatalog + "type", Default: "klamm", Importance: connect.High, Validate: checkCatalogType,
 			Doc: "klamm keeps the catalog beside the tables, and rest uses another one.",
 		},
 		flag(keyCreate, "true", "Whether a missing table is created."),
 		flag(keyEvolve, "true", "Whether columns are added and widened. Otherwise a record that needs that is a bad one."),
-		flag(keyUpserts, "", "Whether a table has one row for each key. By default, those of compacted topics and change events do."),
-		{Name: keyIDColumns, Type: connect.KeyList, Doc: "The fields that identify a row in upserts, instead of the record's key."},
+		flag(keyUpserts, "",
+			"Whether a table has one row for each key. By default, those of compacted topics and change events do."),
+		{
+			Name: keyIDColumns,
+			Type: connect.KeyList,
+			Doc:  "The fields that identify a row in upserts, instead of the record's key.",
+		},
 		{Name: keyOperation, Doc: "A field with I, U or D for each record's operation. It turns upserts on, and is not stored."},
 		{
 			Name: keyPartitionBy, Validate: checkPartitionBy,
-			Doc: "How a new table is partitioned, such as day(placed),region, or none. By default, appends go by the record's day.",
+			Doc: "How a new table is partitioned, such as day(placed),region, or none. " +
+				"By default, appends go by the record's day.",
 		},
-		{Name: keyTypes, Validate: checkTypes, Doc: "The types of new columns, such as price:double, instead of the inferred ones."},
+		{
+			Name:     keyTypes,
+			Validate: checkTypes,
+			Doc:      "The types of new columns, such as price:double, instead of the inferred ones.",
+		},
 		{
 			Name: rows.KeyRounding, Default: "fail", Values: []string{"fail", "warn"},
 			Doc: "What to do with a time that has nanoseconds: treat its record as a bad one, or cut them off and warn.",
@@ -158,7 +178,8 @@ func checkScale(value string) error {
 }
 
 func isOwnTableKey(name string) bool {
-	return strings.HasPrefix(name, prefixTable) && (strings.HasSuffix(name, suffixPartitionBy) || strings.HasSuffix(name, suffixIDColumns))
+	return strings.HasPrefix(name, prefixTable) &&
+		(strings.HasSuffix(name, suffixPartitionBy) || strings.HasSuffix(name, suffixIDColumns))
 }
 
 func checkTableKey(name, value string) error {
@@ -185,8 +206,8 @@ func validate(c connect.Config) error {
 }
 
 func errSharedName(table, topic, other string) error {
-	return fmt.Errorf("the topics %s and %s would share the table %s; give one of them its own connector, with another name in %s",
-		topic, other, table, keyTables)
+	return fmt.Errorf("the topics %s and %s would share the table %s; "+
+		"give one of them its own connector, with another name in %s", topic, other, table, keyTables)
 }
 
 // TableOf implements connect.TableKeeper. Engines take a period for the end of a namespace, and some only know lower case.

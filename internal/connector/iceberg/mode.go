@@ -51,7 +51,8 @@ func (t *table) storedMode() (mode, error) {
 		return m, fmt.Errorf("it has a row for each record, and the connector now asks for upserts; %s", remedy)
 	case isChosen && !upserts && m.upserts():
 		return m, fmt.Errorf("it has a row for each key, and %s is now false; %s", keyUpserts, remedy)
-	case m.upserts() && len(chosenKey) > 0 && !slices.Equal(slices.Sorted(slices.Values(chosenKey)), slices.Sorted(slices.Values(key))):
+	case m.upserts() && len(chosenKey) > 0 &&
+		!slices.Equal(slices.Sorted(slices.Values(chosenKey)), slices.Sorted(slices.Values(key))):
 		return m, fmt.Errorf("its key is %s, and %s now names another; %s", strings.Join(key, ", "), keyIDColumns, remedy)
 	}
 	return m, nil
@@ -64,7 +65,8 @@ func (t *table) wantsUpserts(records []connect.Record) (bool, error) {
 	// Nothing says that such rows have each key once.
 	if t.hasForeignRows() {
 		if upserts {
-			return false, errors.New("it has rows that this sink has not written, so it cannot take upserts; write to a new table")
+			return false, errors.New("it has rows that this sink has not written, so it cannot take upserts; " +
+				"write to a new table")
 		}
 		return false, nil
 	}
@@ -120,7 +122,8 @@ func (t *table) upsertMode(first *change) (mode, error) {
 	}
 
 	if first.Key == nil {
-		return mode{}, badRecord{fmt.Errorf("it has no key, which upserts need; name the fields that identify a row in %s (--key), "+
+		return mode{}, badRecord{fmt.Errorf("it has no key, which upserts need; "+
+			"name the fields that identify a row in %s (--key), "+
 			"or set %s=false (--append) for a row for each record", keyIDColumns, keyUpserts)}
 	}
 

@@ -28,8 +28,8 @@ func (u *upserter) supersedes(later, earlier rows.Origin) (bool, error) {
 	if !u.acceptsDisorder {
 		err := t.env.Lose(connect.Loss{
 			Position: fmt.Sprintf("the keys of topic %s in %d partitions", name, len(t.topics[name].Ends)),
-			Cause: fmt.Sprintf("a key of table %s is in two partitions, so the order of its changes is unknown; if you accept that, "+
-				"the record with the later timestamp wins", t.name),
+			Cause: fmt.Sprintf("a key of table %s is in two partitions, so the order of its changes is unknown; "+
+				"if you accept that, the record with the later timestamp wins", t.name),
 			Remedy: "have producers partition by the table's key",
 		})
 		if err != nil {
@@ -62,8 +62,9 @@ func (u *upserter) checkTruncation(c *change) (bool, error) {
 		if len(topic.Ends) > 1 {
 			return false, u.table.env.Lose(connect.Loss{
 				Position: fmt.Sprintf("topic %s, partition %d, offset %d", name, c.Partition, c.Offset),
-				Cause: fmt.Sprintf("the source of table %s was truncated, and its topic has several partitions, so it is unknown "+
-					"which rows came before that; if you accept that, the table keeps all rows", u.table.name),
+				Cause: fmt.Sprintf("the source of table %s was truncated, and its topic has several partitions, "+
+					"so it is unknown which rows came before that; if you accept that, the table keeps all rows",
+					u.table.name),
 				Remedy: "capture the source again into a new topic with one partition, and make a new table",
 			})
 		}

@@ -27,7 +27,8 @@ func TestTheSinkKeepsTheContractForOutagesOfACatalogAndItsTokenService(t *testin
 			t.Fatal(err)
 		}
 
-		return outage.HTTPSite(t, network, withLogin(catalogtest.New(tables)), func(t *testing.T, login outage.Login) outage.Client {
+		guarded := withLogin(catalogtest.New(tables))
+		return outage.HTTPSite(t, network, guarded, func(t *testing.T, login outage.Login) outage.Client {
 			env.Config, err = Sink{}.Definition().Parse(map[string]string{
 				prefixCatalog + "type":                          "rest",
 				prefixCatalog + "uri":                           "http://" + login.Address,
@@ -46,7 +47,10 @@ func TestTheSinkKeepsTheContractForOutagesOfACatalogAndItsTokenService(t *testin
 			}
 			t.Cleanup(func() { _ = opened.Close() })
 
-			return outage.Client{Step: stepper(opened.(*task)), Verify: func(count int) error { return verifyNumbers(t, tables, count) }}
+			return outage.Client{
+				Step:   stepper(opened.(*task)),
+				Verify: func(count int) error { return verifyNumbers(t, tables, count) },
+			}
 		})
 	}
 
@@ -83,7 +87,10 @@ func stepper(task *task) func(context.Context, int) error {
 		}
 
 		if put == n {
-			r := connect.Record{Value: number(int64(n)), Origin: connect.Position{TopicPartition: partitionOf(0), Offset: int64(n)}}
+			r := connect.Record{
+				Value:  number(int64(n)),
+				Origin: connect.Position{TopicPartition: partitionOf(0), Offset: int64(n)},
+			}
 			if err := task.Put(ctx, []connect.Record{r}); err != nil {
 				return err
 			}

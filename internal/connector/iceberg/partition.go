@@ -59,10 +59,13 @@ type groupOffset struct {
 }
 
 // newPartition decides where a partition continues. group is nil if the group has no offset.
-func newPartition(ctx context.Context, env connect.SinkEnv, t *table, name connect.TopicPartition, group *groupOffset) (*partition, error) {
+func newPartition(
+	ctx context.Context, env connect.SinkEnv, t *table, name connect.TopicPartition, group *groupOffset,
+) (*partition, error) {
 	topic := t.topics[name.Topic]
 	if int(name.Partition) >= len(topic.Ends) {
-		return nil, connect.Retriable(fmt.Errorf("a broker does not know partition %d of topic %s yet", name.Partition, name.Topic))
+		return nil, connect.Retriable(fmt.Errorf("a broker does not know partition %d of topic %s yet",
+			name.Partition, name.Topic))
 	}
 
 	restore, err := env.Restore(ctx, name)
@@ -97,7 +100,8 @@ func newPartition(ctx context.Context, env connect.SinkEnv, t *table, name conne
 		}
 
 		// The connector may have run in Java in between, whose offsets have no note.
-		if t.handOver.sharesGroup && group != nil && group.tableUUID == "" && stored.restore == restore.ID && group.next > p.next {
+		if t.handOver.sharesGroup && group != nil && group.tableUUID == "" &&
+			stored.restore == restore.ID && group.next > p.next {
 			p.next, p.inherited = group.next, group.next
 		}
 		return p, err
@@ -131,8 +135,9 @@ func continueAfter(env connect.SinkEnv, t *table, topic string, stored position,
 
 	return restore.End, env.Lose(connect.Loss{
 		Position: fmt.Sprintf("topic %s in restore %s", topic, restore.ID),
-		Cause: fmt.Sprintf("the cluster was restored, and table %s has later records, which the topic has lost; if you accept that, "+
-			"the table keeps them, and continues with the records that were written after the restore", t.name),
+		Cause: fmt.Sprintf("the cluster was restored, and table %s has later records, which the topic has lost; "+
+			"if you accept that, the table keeps them, and continues with the records that were written after the restore",
+			t.name),
 		Remedy: rebuild,
 	})
 }
@@ -140,9 +145,9 @@ func continueAfter(env connect.SinkEnv, t *table, topic string, stored position,
 func otherTopic(t *table, topic, storedID string) connect.Loss {
 	return connect.Loss{
 		Position: fmt.Sprintf("topic %s with the id %s", topic, t.topics[topic].ID),
-		Cause: fmt.Sprintf("table %s has the records of another topic with this name, whose id is %s; if you accept that, it keeps "+
-			"them, and continues at the group's offsets or else at the topic's beginning, which repeats records of a copied topic",
-			t.name, storedID),
+		Cause: fmt.Sprintf("table %s has the records of another topic with this name, whose id is %s; "+
+			"if you accept that, it keeps them, and continues at the group's offsets or else at the topic's beginning, "+
+			"which repeats records of a copied topic", t.name, storedID),
 		Remedy: rebuild,
 	}
 }

@@ -94,8 +94,8 @@ func (s *pendingSet) store(data []byte) []byte {
 	return slices.Clip(s.block[start:])
 }
 
-// sorted returns the changes in the order of their keys. It sorts copies of their first bytes, because reading the keys themselves
-// misses the processor's cache.
+// sorted returns the changes in the order of their keys. It sorts copies of their first bytes, because reading the keys
+// themselves misses the processor's cache.
 func (s *pendingSet) sorted() []*pending {
 	type item struct {
 		start [3]uint64

@@ -53,7 +53,9 @@ func (u *upserter) update(ctx context.Context) (snapshot.Update, error) {
 func (u *upserter) lookUp(ctx context.Context, p *prepared) error {
 	t := u.table
 	for _, c := range u.changes.all {
-		c.old, c.file, c.isSuperseded = indexEntry{}, nil, false
+		c.old = indexEntry{}
+		c.file = nil
+		c.isSuperseded = false
 	}
 
 	if u.truncates {

@@ -45,8 +45,8 @@ type keyColumn struct {
 type position struct {
 	topicID, restore string
 	next             int64
-	// caughtUp is a time, in Unix seconds, at which the partition had no deletes after next for the rows that the table has. It is 0
-	// unless compaction could remove those.
+	// caughtUp is a time, in Unix seconds, at which the partition had no deletes after next for the rows that the table
+	// has. It is 0 unless compaction could remove those.
 	caughtUp int64
 }
 
@@ -91,7 +91,8 @@ func parseProgress(text string) (*progress, error) {
 		return nil, fmt.Errorf("its %s is damaged (%w); set it to its value in an earlier metadata file", keyProgress, err)
 	}
 	if stored.Version != progressVersion {
-		return nil, fmt.Errorf("its %s has version %d, which this release does not know; upgrade Klamm", keyProgress, stored.Version)
+		return nil, fmt.Errorf("its %s has version %d, which this release does not know; upgrade Klamm",
+			keyProgress, stored.Version)
 	}
 
 	p := newProgress()
@@ -173,7 +174,12 @@ func (p *progress) topics() []storedTopic {
 	for _, partition := range slices.SortedFunc(maps.Keys(p.positions), compare) {
 		at := p.positions[partition]
 		if last == nil || last.Name != partition.Topic || last.ID != at.topicID || last.Restore != at.restore {
-			topics = append(topics, storedTopic{Name: partition.Topic, ID: at.topicID, Restore: at.restore, Sizes: p.sizes[partition.Topic]})
+			topics = append(topics, storedTopic{
+				Name:    partition.Topic,
+				ID:      at.topicID,
+				Restore: at.restore,
+				Sizes:   p.sizes[partition.Topic],
+			})
 			last = &topics[len(topics)-1]
 		}
 
@@ -241,7 +247,8 @@ func earlierProgress(t *metadata.Table) (*progress, error) {
 	}
 
 	if oldest != nil && oldest.ParentID != nil {
-		return nil, fmt.Errorf("it was rolled back to snapshot %d, and the snapshots that say which records that has are expired; "+
+		return nil, fmt.Errorf("it was rolled back to snapshot %d, "+
+			"and the snapshots that say which records that has are expired; "+
 			"make a later snapshot the current one, or %s", t.Current().ID, recreate)
 	}
 	return newProgress(), nil

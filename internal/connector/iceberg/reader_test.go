@@ -137,7 +137,8 @@ func (f *fixture) readFile(t *catalog.Table, file ice.DataFile, schema *ice.Sche
 			r[name] = strings.Clone(v.String())
 
 			if v.Kind() == parquet.Int64 && len(lower[id]) == 8 &&
-				(v.Int64() < int64(binary.LittleEndian.Uint64(lower[id])) || v.Int64() > int64(binary.LittleEndian.Uint64(upper[id]))) {
+				(v.Int64() < int64(binary.LittleEndian.Uint64(lower[id])) ||
+					v.Int64() > int64(binary.LittleEndian.Uint64(upper[id]))) {
 				f.Fatalf("%s=%s is outside of the bounds of %s", name, r[name], file.FilePath())
 			}
 		}

@@ -15,8 +15,8 @@ import (
 	"github.com/klamm/klamm/internal/connector/iceberg/rows"
 )
 
-// begin chooses the mode by the first of some records, and creates the table if it is missing. The buffer stays nil if that record
-// only deletes from a table that has no rows.
+// begin chooses the mode by the first of some records, and creates the table if it is missing. The buffer stays nil if
+// that record only deletes from a table that has no rows.
 func (t *table) begin(ctx context.Context, records []connect.Record) error {
 	// Another task may have been first, or the user may have created the table meanwhile.
 	if err := t.load(ctx); err != nil || t.buffer != nil {
@@ -152,7 +152,8 @@ func (t *table) evolve(ctx context.Context, m mode, records []connect.Record, re
 		if err := t.load(ctx); err != nil || t.Metadata.Schema().ID != before {
 			return err
 		}
-		return badRecord{fmt.Errorf("%s; change the table, or remove %s=false", reason, keyEvolve)} //nolint:errorlint // no ErrEvolve
+		//nolint:errorlint // no ErrEvolve
+		return badRecord{fmt.Errorf("%s; change the table, or remove %s=false", reason, keyEvolve)}
 	}
 
 	schema, err := rows.Evolve(t.Metadata.Schema(), t.Metadata.LastColumnID, t.inputs(m, records), t.rowOptions(m))
@@ -166,8 +167,8 @@ func (t *table) evolve(ctx context.Context, m mode, records []connect.Record, re
 	return t.recoverFrom(ctx, t.commitChange(ctx, metadata.Change{Schema: schema}))
 }
 
-// retire tries once to rename the column that has refused a record, so that one of the declared type can take its place. It returns
-// the reason for the refusal if there is no such column.
+// retire tries once to rename the column that has refused a record, so that one of the declared type can take its
+// place. It returns the reason for the refusal if there is no such column.
 func (t *table) retire(ctx context.Context, reason error) error {
 	if !t.env.Config.Bool(keyEvolve) || !t.env.Config.IsSet(keyTypes) {
 		return reason

@@ -1,5 +1,5 @@
-// Package iceberg has the sink that keeps a topic as an Apache Iceberg table: exactly once, with updates and deletes, and with the
-// table's maintenance. DESIGN.md has the invariants.
+// Package iceberg has the sink that keeps a topic as an Apache Iceberg table: exactly once, with updates and deletes,
+// and with the table's maintenance. DESIGN.md has the invariants.
 //
 // # Packages
 //

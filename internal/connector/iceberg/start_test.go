@@ -185,7 +185,8 @@ func TestProgressOfALaterReleaseIsRefused(t *testing.T) {
 
 func FuzzProgress(f *testing.F) {
 	f.Add(`{"version":1,"snapshot":"7","sequence":2,"key":[{"name":"id","id":1}],` +
-		`"topics":[{"name":"t","id":"a","next":[-1,5],"first":[-1,0],"sizes":[1,2]},{"name":"t","id":"b","next":[3],"sizes":[1,2]}]}`)
+		`"topics":[{"name":"t","id":"a","next":[-1,5],"first":[-1,0],"sizes":[1,2]},` +
+		`{"name":"t","id":"b","next":[3],"sizes":[1,2]}]}`)
 
 	f.Fuzz(func(t *testing.T, text string) {
 		p, err := parseProgress(text)

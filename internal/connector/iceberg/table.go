@@ -160,16 +160,19 @@ func (t *table) adopt(current *catalog.Table, asOf time.Time) error {
 		return err
 	}
 
-	t.Table, t.loaded, t.isStale = current, asOf, false
+	t.Table = current
+	t.loaded = asOf
+	t.isStale = false
 	if p == nil {
 		return t.updateLayout()
 	}
 
 	// Without this, an idle task would never notice a catalog that has lost a commit which it had confirmed.
 	for name, owned := range t.partitions {
-		if at := p.at(name); at.next < owned.stored.next && at.topicID == owned.stored.topicID && at.restore == owned.stored.restore {
-			return fmt.Errorf("it no longer has the records of topic %s, partition %d from offset %d; the task starts again there",
-				name.Topic, name.Partition, at.next)
+		if at := p.at(name); at.next < owned.stored.next && at.topicID == owned.stored.topicID &&
+			at.restore == owned.stored.restore {
+			return fmt.Errorf("it no longer has the records of topic %s, partition %d from offset %d; "+
+				"the task starts again there", name.Topic, name.Partition, at.next)
 		}
 	}
 

@@ -33,7 +33,8 @@ type task struct {
 	memory     *memory
 	maintainer *maintainer
 
-	// handled counts the records of the current batch that a repeated call of Put passes over. rejected has the bad ones among them.
+	// handled counts the records of the current batch that a repeated call of Put passes over.
+	// rejected has the bad ones among them.
 	handled  int
 	rejected map[int]error
 	change   change // for reuse
@@ -133,7 +134,8 @@ func (t *task) Revoke(lost []connect.TopicPartition) {
 			delete(t.tables, target.name.String())
 		case target.commits.isOpen:
 			// The text alone, because a retriable error would not make the worker start the task again.
-			t.failure = errors.New("the records of lost partitions could not be committed, so the task starts again: " + err.Error())
+			t.failure = errors.New("the records of lost partitions could not be committed, so the task starts again: " +
+				err.Error())
 		}
 	}
 }
@@ -290,7 +292,8 @@ func (t *task) Adopt(name connect.TopicPartition, next int64, note string) {
 // Forget implements connect.Verifier.
 func (t *task) Forget(name connect.TopicPartition) { delete(t.groups, name) }
 
-// Note implements connect.Verifier. A partition that could not be assigned keeps its note, so that the next start stops there too.
+// Note implements connect.Verifier.
+// A partition that could not be assigned keeps its note, so that the next start stops there too.
 func (t *task) Note(name connect.TopicPartition) string {
 	var uuid string
 	if p := t.partitions[name]; p != nil && p.isInherited() {

@@ -113,7 +113,10 @@ func TestEachTopicHasItsOwnTable(t *testing.T) {
 
 func TestNanosecondsAreCutOffOnlyOnRequest(t *testing.T) {
 	inBubble(t, 1, "delete", func(f *fixture) {
-		schema := &connect.Schema{Type: connect.TypeStruct, Fields: []connect.Field{{Name: "at", Schema: connect.TimestampSchema()}}}
+		schema := &connect.Schema{
+			Type:   connect.TypeStruct,
+			Fields: []connect.Field{{Name: "at", Schema: connect.TimestampSchema()}},
+		}
 		f.produce(0, nil, connect.NewStruct(schema).Set("at", time.Unix(1, 2999)))
 		f.wantError(f.run(), "klamm.rounded.values=warn")
 

@@ -15,7 +15,9 @@ import (
 )
 
 // upload stores a file under a new name, and returns its entry for a manifest.
-func upload(ctx context.Context, t *catalog.Table, f *rows.File, spec ice.PartitionSpec, partition map[int]any) (ice.DataFile, error) {
+func upload(
+	ctx context.Context, t *catalog.Table, f *rows.File, spec ice.PartitionSpec, partition map[int]any,
+) (ice.DataFile, error) {
 	location := snapshot.NewDataLocation(t.Metadata)
 	if err := t.Files.Put(ctx, location, f, f.Size()); err != nil {
 		return nil, err
@@ -70,7 +72,9 @@ func (d deletions) upload(ctx context.Context, t *catalog.Table) (stored []ice.D
 	return stored, nil
 }
 
-func uploadDeletes(ctx context.Context, t *catalog.Table, p *snapshot.Partition, files map[string]*snapshot.Positions) (ice.DataFile, error) {
+func uploadDeletes(
+	ctx context.Context, t *catalog.Table, p *snapshot.Partition, files map[string]*snapshot.Positions,
+) (ice.DataFile, error) {
 	w := rows.NewDeleteWriter(os.TempDir())
 	defer w.Discard()
 

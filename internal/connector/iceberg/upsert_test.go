@@ -24,7 +24,8 @@ func TestACompactedTopicGivesOneRowForEachKey(t *testing.T) {
 
 		described, err := f.sink(f.memory).LoadTable(f.Context(), f.env(), tableName)
 		f.must(err)
-		if described.Rows != 1 || described.Next[partitionOf(0)] != 5 || fmt.Sprint(described.Key, described.PartitionBy) != "[_key] []" {
+		if described.Rows != 1 || described.Next[partitionOf(0)] != 5 ||
+			fmt.Sprint(described.Key, described.PartitionBy) != "[_key] []" {
 			f.Errorf("the table is described as %+v", described)
 		}
 	})

@@ -77,7 +77,9 @@ func (u *upserter) keep(c *change, from rows.Origin, p *pending) {
 		u.changes.setRow(p, u.row.Data)
 	}
 
-	p.origin, p.hasGaps, p.isBacklog = from, u.row.HasGaps, c.isBacklog
+	p.origin = from
+	p.hasGaps = u.row.HasGaps
+	p.isBacklog = c.isBacklog
 	p.fileKey = fileKey{layout: u.table.layout, partition: u.row.Partition}
 }
 

@@ -24,7 +24,8 @@ func TestAnExactConverterKeepsWhatConnectsTypesLack(t *testing.T) {
 	}
 
 	message := read("Protobuf", r.record("p", sr.TypeProtobuf,
-		`syntax = "proto3"; import "google/protobuf/timestamp.proto"; message M { uint64 n = 1; google.protobuf.Timestamp at = 2; }`,
+		`syntax = "proto3"; import "google/protobuf/timestamp.proto"; `+
+			`message M { uint64 n = 1; google.protobuf.Timestamp at = 2; }`,
 		`{"n":"18446744073709551615","at":"2026-03-01T09:30:00.123456789Z"}`))
 	if got := fmt.Sprint(message.Values); got != "[18446744073709551615 2026-03-01 09:30:00.123456789 +0000 UTC]" {
 		t.Errorf("the message has %s", got)

@@ -10,7 +10,8 @@ import (
 
 func FuzzThePlainReaderAgreesWithTheTree(f *testing.F) {
 	for _, text := range []string{
-		`{"a":1,"b":[1.5,"x\n",null,true,{}],"c":{"d":[]}}`, `{"a":1,"a":2}`, `{"a":}`, `{"a`, `[1,]`, `1e999`, ` "x" `, `nul`, `-`,
+		`{"a":1,"b":[1.5,"x\n",null,true,{}],"c":{"d":[]}}`, `{"a":1,"a":2}`,
+		`{"a":}`, `{"a`, `[1,]`, `1e999`, ` "x" `, `nul`, `-`,
 		`12345678901234567890123`, `{"\u0061":1,"a":1}`, "\"\xff\"", `{1:2}`, `01`,
 	} {
 		f.Add([]byte(text))

@@ -82,8 +82,9 @@ func TestAnIcebergSinkMovesOnlyOnRequest(t *testing.T) {
 	w.await("GET /health", "200")
 
 	// Java's worker has stored it.
-	c.produce("connect-configs", `connector-lake={"properties": {"name": "lake", "connector.class": "`+icebergClass+`", "topics": "in", `+
-		`"iceberg.tables": "shop.in", "iceberg.catalog.type": "rest", "iceberg.catalog.uri": "http://127.0.0.1:1"}}`)
+	c.produce("connect-configs", `connector-lake={"properties": {"name": "lake", "connector.class": "`+icebergClass+`", `+
+		`"topics": "in", "iceberg.tables": "shop.in", `+
+		`"iceberg.catalog.type": "rest", "iceberg.catalog.uri": "http://127.0.0.1:1"}}`)
 	c.awaitCopy("connector-lake", `"iceberg.kafka.auto.offset.reset":"earliest"`)
 
 	w.want(lakeRequest("lake", restCatalog+" tasks.max=2"), "200")

@@ -136,7 +136,8 @@ func TestAStoreThatIsDownLeavesOnlyItsTablesUnknown(t *testing.T) {
 	w.want("GET /tables", `"rows":1`, `"lag":null,"unknown":"the key [hidden] is wrong","stored":null`)
 	w.lacks("GET /tables", "7391", "waiting")
 	w.want("GET /iceberg/v1/namespaces/x/tables", `"name":"refused"`)
-	if got := w.want("GET /iceberg/v1/namespaces/x/tables/refused", "503", "ServiceUnavailableException"); strings.Contains(got, "key") {
+	if got := w.want("GET /iceberg/v1/namespaces/x/tables/refused",
+		"503", "ServiceUnavailableException"); strings.Contains(got, "key") {
 		t.Errorf("a reader sees the connector's error: %s", got)
 	}
 
@@ -159,18 +160,24 @@ func TestTheCatalogServesNamespacesAndTablesReadOnly(t *testing.T) {
 
 	const root = " /iceberg/v1/"
 	for line, want := range map[string][]string{
-		"GET" + root + "config":                                {`"overrides":{}`, `"HEAD /v1/{prefix}/namespaces/{namespace}/tables/{table}"`},
-		"GET" + root + "namespaces":                            {`200 {"namespaces":[["shop"]]}`},
-		"GET" + root + "namespaces?parent=shop":                {`200 {"namespaces":[["shop","eu"]]}`},
-		"GET" + root + "namespaces?parent=shop%1Feu":           {`200 {"namespaces":[]}`},
-		"GET" + root + "namespaces?parent=none":                {"404", "NoSuchNamespaceException"},
-		"GET" + root + "namespaces/shop%1Feu":                  {`200 {"namespace":["shop","eu"],"properties":{}}`},
-		"HEAD" + root + "namespaces/shop":                      {"204"},
-		"HEAD" + root + "namespaces/later":                     {"404"},
-		"GET" + root + "namespaces/shop/tables":                {`200 {"identifiers":[{"name":"users","namespace":["shop"]}]}`},
-		"GET" + root + "namespaces/shop%1Feu/tables/orders":    {`"config":{"s3.region":"mars"}`, `"metadata":{"location":"a/shop.eu.orders"}`},
-		"HEAD" + root + "namespaces/shop/tables/users":         {"204"},
-		"GET" + root + "namespaces/later/tables/on":            {"404", `{"error":{"message":"Table does not`, "NoSuchTableException"},
+		"GET" + root + "config": {
+			`"overrides":{}`, `"HEAD /v1/{prefix}/namespaces/{namespace}/tables/{table}"`,
+		},
+		"GET" + root + "namespaces":                  {`200 {"namespaces":[["shop"]]}`},
+		"GET" + root + "namespaces?parent=shop":      {`200 {"namespaces":[["shop","eu"]]}`},
+		"GET" + root + "namespaces?parent=shop%1Feu": {`200 {"namespaces":[]}`},
+		"GET" + root + "namespaces?parent=none":      {"404", "NoSuchNamespaceException"},
+		"GET" + root + "namespaces/shop%1Feu":        {`200 {"namespace":["shop","eu"],"properties":{}}`},
+		"HEAD" + root + "namespaces/shop":            {"204"},
+		"HEAD" + root + "namespaces/later":           {"404"},
+		"GET" + root + "namespaces/shop/tables":      {`200 {"identifiers":[{"name":"users","namespace":["shop"]}]}`},
+		"GET" + root + "namespaces/shop%1Feu/tables/orders": {
+			`"config":{"s3.region":"mars"}`, `"metadata":{"location":"a/shop.eu.orders"}`,
+		},
+		"HEAD" + root + "namespaces/shop/tables/users": {"204"},
+		"GET" + root + "namespaces/later/tables/on": {
+			"404", `{"error":{"message":"Table does not`, "NoSuchTableException",
+		},
 		"GET" + root + "namespaces/far/tables/away":            {"404"},
 		"POST" + root + "namespaces/shop/tables/users/metrics": {"204"},
 		"POST" + root + "namespaces/shop/tables/users {}":      {"403", "read-only", "ForbiddenException"},
@@ -215,7 +222,8 @@ func TestAReaderSeesATableOnlyIfItMayReadAllItsTopics(t *testing.T) {
 	c := newClusterWithLogins(t)
 	c.connectors = []sdk.Connector{k}
 
-	admin := testclient.Connect(t, c.client["bootstrap.servers"], kgo.SASL(plain.Auth{User: "admin", Pass: "pw"}.AsMechanism())).Admin
+	admin := testclient.Connect(t, c.client["bootstrap.servers"],
+		kgo.SASL(plain.Auth{User: "admin", Pass: "pw"}.AsMechanism())).Admin
 	grant := kadm.NewACLs().Allow("User:other").Topics("team.").ResourcePatternType(kadm.ACLPatternPrefixed)
 	if _, err := admin.CreateACLs(t.Context(), grant.Operations(kadm.OpRead)); err != nil {
 		t.Fatal(err)
@@ -249,7 +257,8 @@ func TestAReaderSeesATableOnlyIfItMayReadAllItsTopics(t *testing.T) {
 	}
 	nobody.want(tokens+"grant_type=client_credentials&client_id=other&client_secret=wrong", "401", "invalid_client")
 	first := issue("grant_type=client_credentials&client_id=other&client_secret=pw")
-	renewed := issue("grant_type=" + url.QueryEscape("urn:ietf:params:oauth:grant-type:token-exchange") + "&subject_token=" + first)
+	renewed := issue("grant_type=" + url.QueryEscape("urn:ietf:params:oauth:grant-type:token-exchange") +
+		"&subject_token=" + first)
 
 	for _, step := range []struct{ line, token, want string }{
 		{tables + "/own", first, "200"},

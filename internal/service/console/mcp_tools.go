@@ -148,9 +148,10 @@ func connectorTools() []tool {
 		arguments:   listed("tables"),
 		handle:      listTables,
 	}, {
-		name:        "describe_table",
-		description: "Shows an Iceberg table's state, columns, files and lag, and the lines that read it with DuckDB, PyIceberg and Spark.",
-		resource:    "connector",
+		name: "describe_table",
+		description: "Shows an Iceberg table's state, columns, files and lag, " +
+			"and the lines that read it with DuckDB, PyIceberg and Spark.",
+		resource: "connector",
 		arguments: []argument{
 			nameArgument("The table, as NAMESPACE.TABLE."),
 			{name: "connector", description: "Its connector, if several write tables with this name."},

@@ -50,7 +50,12 @@ func (p *planner) planConnectors(ctx context.Context) error {
 
 	var all []*connector
 	for _, name := range sortedKeys(p.files.Connectors) {
-		all = append(all, &connector{Connector: p.files.Connectors[name], name: name, section: manifest.Connectors, declared: name})
+		all = append(all, &connector{
+			Connector: p.files.Connectors[name],
+			name:      name,
+			section:   manifest.Connectors,
+			declared:  name,
+		})
 	}
 	ofTables, err := p.connectorsOfTables(ctx, existing)
 	if err != nil {

@@ -49,7 +49,11 @@ func WatchNewConnectors(ctx context.Context, c Cluster, changes []*Change) (warn
 	for _, change := range changes {
 		made := change.connector
 		if made != nil && change.Action == Create && change.Done && (made.State == "" || made.State == manifest.Running) {
-			trials = append(trials, &trial{name: made.name, declared: made.Connector, works: evidenceFor(c, made.name, made.Connector)})
+			trials = append(trials, &trial{
+				name:     made.name,
+				declared: made.Connector,
+				works:    evidenceFor(c, made.name, made.Connector),
+			})
 		}
 	}
 

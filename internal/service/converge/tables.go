@@ -13,7 +13,9 @@ import (
 )
 
 // connectorsOfTables returns the connectors that the declared tables stand for.
-func (p *planner) connectorsOfTables(ctx context.Context, existing map[string]connectclient.Connector) (all []*connector, err error) {
+func (p *planner) connectorsOfTables(
+	ctx context.Context, existing map[string]connectclient.Connector,
+) (all []*connector, err error) {
 	if len(p.files.Tables) == 0 {
 		return nil, nil
 	}

@@ -52,7 +52,8 @@ func (c Copies) AddTo(all []erasures.Erasure) {
 		var copies []erasures.Copy
 		for _, other := range e.Copies {
 			isIts := func(t herder.TableInfo) bool {
-				return other.Kind == erasures.InJob && other.Name == reports.Job{Kind: reports.Connector, Name: t.Connector}.Title()
+				return other.Kind == erasures.InJob &&
+					other.Name == reports.Job{Kind: reports.Connector, Name: t.Connector}.Title()
 			}
 
 			switch own := filter(c.tables, isIts); {
@@ -91,7 +92,8 @@ func (c Copies) of(topic string) []herder.TableInfo {
 }
 
 func copyIn(t herder.TableInfo) erasures.Copy {
-	rebuild := "klamm table delete " + humanize.Quote(t.Name) + " --files and a new table rebuild it from what the topic still has"
+	rebuild := "klamm table delete " + humanize.Quote(t.Name) +
+		" --files and a new table rebuild it from what the topic still has"
 	detail := "it keeps the rows that it has copied; " + rebuild
 	if t.Stored != nil && len(t.Stored.Key) > 0 {
 		detail = "it drops a row at its delete, but its files keep the row until they are rewritten and expire; " + rebuild

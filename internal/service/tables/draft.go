@@ -125,7 +125,8 @@ func (d Draft) Check() error {
 	// These decide which table it is, which is checked before the configuration is complete.
 	for _, key := range []string{"name", connectclient.KeyClass, keyTopics, "topics.regex", keyTables} {
 		if _, isSet := d.Config[key]; isSet {
-			return failure.Invalid("the key %s follows from the topic and the name; klamm connect create takes any connector", key)
+			return failure.Invalid("the key %s follows from the topic and the name; "+
+				"klamm connect create takes any connector", key)
 		}
 	}
 

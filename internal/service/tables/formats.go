@@ -49,7 +49,8 @@ const (
 
 // Formats returns the names of all formats.
 func Formats() []string {
-	return client.Map([]Format{JSON, ConnectJSON, Avro, Protobuf, JSONSchema, Text, Bytes}, func(f Format) string { return string(f) })
+	return client.Map([]Format{JSON, ConnectJSON, Avro, Protobuf, JSONSchema, Text, Bytes},
+		func(f Format) string { return string(f) })
 }
 
 func (f Format) check() error {
@@ -148,7 +149,9 @@ func (s *sample) read(ctx context.Context) error {
 
 	for _, order := range []records.Order{records.Oldest, records.Newest} {
 		o := records.BrowseOptions{Order: order}
-		o.Committed, o.NoSecrets, o.Limit = true, true, sampleRecords
+		o.Committed = true
+		o.NoSecrets = true
+		o.Limit = sampleRecords
 		if _, err := records.Browse(ctx, s.planner.Cluster, slices.Clone(spans), o, s.add); err != nil {
 			return err
 		}
@@ -225,7 +228,8 @@ func (s *sample) valueFormat(ctx context.Context) (Format, error) {
 	return "", &failure.Error{
 		Code: failure.CodeConfig, What: "the values of topic " + s.topic + " have several formats",
 		Why: humanize.List(client.Map(formats, func(f Format) string { return fmt.Sprintf("%s (%s)", f, seen[f]) })),
-		Try: "--format bytes to keep all as they are, or the format that you want with -c errors.tolerance=all to skip the others",
+		Try: "--format bytes to keep all as they are, " +
+			"or the format that you want with -c errors.tolerance=all to skip the others",
 	}
 }
 

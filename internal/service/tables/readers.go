@@ -55,9 +55,14 @@ func Describe(t herder.TableInfo, workerURL string) Description {
 		r.warehouse = t.Connector
 	}
 
-	d.Readers = []Reader{{"DuckDB", "catalog", r.duckDB()}, {"PyIceberg", "catalog", r.pyIceberg()}, {"Spark", "catalog", r.spark()}}
+	d.Readers = []Reader{
+		{"DuckDB", "catalog", r.duckDB()},
+		{"PyIceberg", "catalog", r.pyIceberg()},
+		{"Spark", "catalog", r.spark()},
+	}
 	if t.Stored.CatalogURI == "" {
-		d.Readers = append(d.Readers, Reader{"DuckDB", "path", r.duckDBByPath()}, Reader{"PyIceberg", "path", r.pyIcebergByPath()})
+		d.Readers = append(d.Readers,
+			Reader{"DuckDB", "path", r.duckDBByPath()}, Reader{"PyIceberg", "path", r.pyIcebergByPath()})
 	}
 	return d
 }

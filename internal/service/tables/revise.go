@@ -25,7 +25,12 @@ func (p Planner) Revise(ctx context.Context, d Draft, stored map[string]string) 
 		return p.reviseSource(ctx, d, stored)
 	}
 
-	plan := &Plan{Name: d.FullName(), Topic: d.Topic, Connector: stored["name"], Config: kept(d, stored, keyConverter, valueConverter)}
+	plan := &Plan{
+		Name:      d.FullName(),
+		Topic:     d.Topic,
+		Connector: stored["name"],
+		Config:    kept(d, stored, keyConverter, valueConverter),
+	}
 	maps.Copy(plan.Config, d.settings())
 	maps.Copy(plan.Config, d.Config)
 	return plan, checkUnmoved(plan, stored)
@@ -63,7 +68,8 @@ func kept(d Draft, stored map[string]string, converters ...string) map[string]st
 	return config
 }
 
-// checkUnmoved refuses another warehouse, where the connector would begin a new table without the rows that retention has removed.
+// checkUnmoved refuses another warehouse, where the connector would begin a new table without the
+// rows that retention has removed.
 func checkUnmoved(plan *Plan, stored map[string]string) error {
 	shown := spec.Mask{}.Redact(plan.Config)
 	isOfSameKind := (shown[spec.KeyCatalogURI] == "") == (stored[spec.KeyCatalogURI] == "") // a catalog may get another URL

@@ -74,7 +74,8 @@ func TestADraftGivesTheConfigurationThatItWasReadFrom(t *testing.T) {
 func TestAViewDeclaresTheTypesThatItsJSONLacks(t *testing.T) {
 	var s source
 	for _, column := range []string{
-		"`id` DECIMAL(19, 0) KEY", "`own` DECIMAL(4, 1)", "`sum` NUMERIC", "`DATE` STRING", "`at` ARRAY<TIMESTAMP>", "`local` TIMESTAMP",
+		"`id` DECIMAL(19, 0) KEY", "`own` DECIMAL(4, 1)", "`sum` NUMERIC",
+		"`DATE` STRING", "`at` ARRAY<TIMESTAMP>", "`local` TIMESTAMP",
 		"`a``b` DATE", "`c` STRUCT<`d` DATE>",
 	} {
 		s.addColumn(column, strings.Contains(column, "local"))
@@ -108,9 +109,12 @@ func TestANameFindsOneTableOrNamesTheChoices(t *testing.T) {
 func TestTheReadersLinesQuoteNamesAndChooseAmongNamesakes(t *testing.T) {
 	d := Describe(herder.TableInfo{
 		TableRef: herder.TableRef{Name: "ns.it's\"`", Connector: "o'ne"},
-		Stored:   &herder.StoredTable{Location: "s3://b/it's", ReaderProperties: map[string]string{"s3.endpoint": "http://s3.invalid:9"}},
-		Shared:   true,
-		Login:    true,
+		Stored: &herder.StoredTable{
+			Location:         "s3://b/it's",
+			ReaderProperties: map[string]string{"s3.endpoint": "http://s3.invalid:9"},
+		},
+		Shared: true,
+		Login:  true,
 	}, "https://w.invalid")
 
 	all := strings.Join(client.Map(d.Readers, func(r Reader) string { return r.Text }), "\n")

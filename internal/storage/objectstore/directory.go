@@ -164,7 +164,9 @@ func (d *Directory) open(key string) (*os.File, int64, error) {
 }
 
 // write prepares a file, and has rename give it the name of the key.
-func (d *Directory) write(ctx context.Context, key string, body io.ReaderAt, size int64, rename func(from, to string) error) error {
+func (d *Directory) write(
+	ctx context.Context, key string, body io.ReaderAt, size int64, rename func(from, to string) error,
+) error {
 	file, err := d.createUnfinished()
 	if err != nil {
 		return d.fail(Write, key, err)

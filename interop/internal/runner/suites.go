@@ -377,7 +377,9 @@ var suites = []suite{
 		needs:     []*need{postgres, psql, clientsOf("connect/tables", venv)},
 		longNeeds: []*need{spark, npm},
 		wants:     []want{optional(minIO, "s3")},
-		long:      []string{"SPARK=true", "ROUNDS=3", "PARTS=guide appends partitions s3 azure logins compacted capture workers shared"},
+		long: []string{
+			"SPARK=true", "ROUNDS=3", "PARTS=guide appends partitions s3 azure logins compacted capture workers shared",
+		},
 	},
 
 	{

@@ -18,10 +18,11 @@ import (
 )
 
 var (
-	// ErrNoTable means that the catalog has no table of that name. It matches fs.ErrNotExist, and no other error of a catalog does.
+	// ErrNoTable means that the catalog has no table of that name.
+	// It matches fs.ErrNotExist, and no other error of a catalog does.
 	ErrNoTable error = noTableError{}
-	// ErrConflict means that another writer came first. The change will not land later, but it may have landed in an attempt whose
-	// answer was lost, so the caller loads the table and looks.
+	// ErrConflict means that another writer came first. The change will not land later, but it may have landed in an
+	// attempt whose answer was lost, so the caller loads the table and looks.
 	ErrConflict = errors.New("another writer has changed the table")
 )
 
@@ -104,7 +105,8 @@ func failure(operation string, name connect.TableName, err error) error {
 // checkPurge refuses to delete the files of a table that may share them, such as a snapshot of another table.
 func checkPurge(t *metadata.Table) error {
 	if isFalse(t.Properties["gc.enabled"]) {
-		return errors.New("its property gc.enabled is false, so other tables may use its files; drop it with the program that made it")
+		return errors.New("its property gc.enabled is false, so other tables may use its files; " +
+			"drop it with the program that made it")
 	}
 	return nil
 }

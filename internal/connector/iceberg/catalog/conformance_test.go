@@ -63,7 +63,9 @@ func schemaWith(more ...ice.NestedField) *ice.Schema {
 }
 
 func byDay() ice.PartitionSpec {
-	return ice.NewPartitionSpec(ice.PartitionField{SourceIDs: []int{2}, FieldID: 1000, Name: "at_day", Transform: ice.DayTransform{}})
+	return ice.NewPartitionSpec(ice.PartitionField{
+		SourceIDs: []int{2}, FieldID: 1000, Name: "at_day", Transform: ice.DayTransform{},
+	})
 }
 
 func create(t *testing.T, c catalog.Catalog, name connect.TableName) *catalog.Table {
@@ -221,7 +223,9 @@ func TestACommitOnAStaleBaseIsAConflict(t *testing.T) {
 		lose("main has moved", first, appendTo(first, 4))
 		lose("main has moved under a property", first, metadata.Change{Properties: map[string]string{"a": "b"}})
 
-		commit(t, rival, second, metadata.Change{Schema: schemaWith(ice.NestedField{ID: 3, Name: "a", Type: ice.PrimitiveTypes.Bool})})
+		commit(t, rival, second, metadata.Change{
+			Schema: schemaWith(ice.NestedField{ID: 3, Name: "a", Type: ice.PrimitiveTypes.Bool}),
+		})
 		lose("the field id is taken", second,
 			metadata.Change{Schema: schemaWith(ice.NestedField{ID: 3, Name: "b", Type: ice.PrimitiveTypes.String})})
 

@@ -106,8 +106,9 @@ func (c *inWarehouse) explainMissingHint(ctx context.Context, dir tableDir, stem
 		return ErrNoTable
 	}
 
-	return fmt.Errorf("%s has a table with data, but no version-hint.text. If it belongs to another catalog, use that or another "+
-		"warehouse. If the hint was lost, restore it; the newest metadata file is %s", dir, stem)
+	return fmt.Errorf("%s has a table with data, but no version-hint.text. "+
+		"If it belongs to another catalog, use that or another warehouse. "+
+		"If the hint was lost, restore it; the newest metadata file is %s", dir, stem)
 }
 
 func (c *inWarehouse) read(ctx context.Context, name connect.TableName, dir tableDir, stem string) (*Table, error) {

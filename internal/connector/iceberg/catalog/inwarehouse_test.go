@@ -107,7 +107,9 @@ func wantRefusal(t *testing.T, store *faultyStore, want string) {
 
 	_, loaded := store.open().Load(t.Context(), orders)
 	_, created := store.open().Create(t.Context(), orders, schemaWith(), byDay(), nil)
-	for _, err := range []error{loaded, created, store.open().Check(t.Context(), orders), store.open().Drop(t.Context(), orders)} {
+	for _, err := range []error{
+		loaded, created, store.open().Check(t.Context(), orders), store.open().Drop(t.Context(), orders),
+	} {
 		if !strings.Contains(fmt.Sprint(err), want) || errors.Is(err, fs.ErrNotExist) || connect.IsRetriable(err) {
 			t.Errorf("got %v, want %q", err, want)
 		}
@@ -122,7 +124,8 @@ func TestTheHintNamesTheCurrentFileAndOldFilesAreDeleted(t *testing.T) {
 	store := newFaultyStore()
 	c := store.open()
 
-	table := commit(t, c, create(t, c, orders), metadata.Change{Properties: propertiesOf("write.metadata.previous-versions-max=3")})
+	table := commit(t, c, create(t, c, orders),
+		metadata.Change{Properties: propertiesOf("write.metadata.previous-versions-max=3")})
 	for id := range int64(10) {
 		table = commit(t, c, table, appendTo(table, id+1))
 	}

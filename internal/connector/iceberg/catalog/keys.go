@@ -104,7 +104,11 @@ func restKeys() []connect.Key {
 		{Name: keySigningRegion, Importance: low, Validate: s3.CheckHostPart, Doc: "The region in signatures."},
 		{Name: keySigningName, Importance: low, Validate: s3.CheckHostPart,
 			Doc: "The service in signatures, such as glue or s3tables. If not set, it is execute-api."},
-		{Name: keyAccessKey, Importance: low, Doc: "The access key for signatures. Without it, the worker's credentials are used."},
+		{
+			Name:       keyAccessKey,
+			Importance: low,
+			Doc:        "The access key for signatures. Without it, the worker's credentials are used.",
+		},
 		{Name: keySecretKey, Type: secret, Importance: low, Doc: "The secret key for signatures."},
 		{Name: keySessionToken, Type: secret, Importance: low, Doc: "The session token of a temporary key for signatures."},
 	})

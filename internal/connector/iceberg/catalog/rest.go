@@ -145,8 +145,8 @@ func (c *rest) create(
 	return c.open(name, server, result)
 }
 
-// createNamespace asks first, because a writer may lack the right to create a namespace that exists. If it also lacks the right to
-// ask, the creation of the table will tell.
+// createNamespace asks first, because a writer may lack the right to create a namespace that exists. If it also lacks
+// the right to ask, the creation of the table will tell.
 func (c *rest) createNamespace(ctx context.Context, server *restServer, levels []string) error {
 	err := c.client.call(ctx, http.MethodGet, server.namespace(levels), nil, nil)
 	if connect.IsRetriable(err) {
@@ -262,7 +262,9 @@ func (c *rest) open(name connect.TableName, server *restServer, result *tableRes
 	if known := c.latest.get(name); known != nil && known.Metadata.Location == found.Location {
 		t.Files = known.Files
 	} else {
-		t.Files = c.files.ForTable(found.Location, func(ctx context.Context) (warehouse.Grant, error) { return c.renew(ctx, name) })
+		t.Files = c.files.ForTable(found.Location, func(ctx context.Context) (warehouse.Grant, error) {
+			return c.renew(ctx, name)
+		})
 	}
 
 	t.Files.Accept(result.grant(server))

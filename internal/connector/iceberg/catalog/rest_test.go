@@ -142,7 +142,8 @@ func TestCommitsKeepTheSettingsOfMainAndExpiryRequiresEveryRef(t *testing.T) {
 	for id := range int64(3) {
 		table = commit(t, c, table, appendTo(table, id+1))
 	}
-	edit(t, load(t, tables), `"refs":{"main":{`, `"refs":{"audit":{"snapshot-id":2,"type":"tag"},"main":{"min-snapshots-to-keep":7,`)
+	edit(t, load(t, tables), `"refs":{"main":{`,
+		`"refs":{"audit":{"snapshot-id":2,"type":"tag"},"main":{"min-snapshots-to-keep":7,`)
 
 	base := load(t, c)
 	base = commit(t, c, base, appendTo(base, 4))
@@ -190,9 +191,11 @@ func TestNamesStayWithinTheirPartOfAPath(t *testing.T) {
 
 func TestEachLoginIsSentAndNeverShown(t *testing.T) {
 	for want, pairs := range map[string][]string{
-		"Bearer " + secret:           {"token=" + secret},
-		"Basic bWU6czNjcmV0LXZhbHVl": {"rest.auth.type=basic", "rest.auth.basic.username=me", "rest.auth.basic.password=" + secret},
-		"Key " + secret:              {"header.Authorization=Key " + secret},
+		"Bearer " + secret: {"token=" + secret},
+		"Basic bWU6czNjcmV0LXZhbHVl": {
+			"rest.auth.type=basic", "rest.auth.basic.username=me", "rest.auth.basic.password=" + secret,
+		},
+		"Key " + secret: {"header.Authorization=Key " + secret},
 		"/eu-west-1/glue/aws4_request, ": {
 			"rest.sigv4-enabled=true", "rest.signing-region=eu-west-1", "rest.signing-name=glue",
 			"rest.access-key-id=id", "rest.secret-access-key=" + secret,
@@ -206,7 +209,8 @@ func TestEachLoginIsSentAndNeverShown(t *testing.T) {
 		c := openREST(t, uri, pairs...)
 		base := create(t, c, orders)
 		_, err := c.Commit(t.Context(), base, appendTo(base, 1))
-		if text := fmt.Sprint(err); !strings.Contains(text, "login") || strings.Contains(text, secret) || connect.IsRetriable(err) {
+		if text := fmt.Sprint(err); !strings.Contains(text, "login") || strings.Contains(text, secret) ||
+			connect.IsRetriable(err) {
 			t.Errorf("%v: %v", pairs, err)
 		}
 	}

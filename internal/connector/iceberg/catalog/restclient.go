@@ -76,7 +76,13 @@ func newRESTClient(env connect.Env, properties map[string]string) (*restClient, 
 	}
 
 	options := httpclient.Options{TLS: config, Proxy: proxy, ConnectTimeout: connectTimeout, Timeout: timeoutOf(properties)}
-	return &restClient{web: httpclient.New(options), uri: uri, properties: properties, header: headerOf(properties), login: login}, nil
+	return &restClient{
+		web:        httpclient.New(options),
+		uri:        uri,
+		properties: properties,
+		header:     headerOf(properties),
+		login:      login,
+	}, nil
 }
 
 func timeoutOf(properties map[string]string) time.Duration {
@@ -185,7 +191,8 @@ func (c *restClient) call(ctx context.Context, method, target string, request ob
 
 	// The decoder's error could quote a credential. The request may have had its effect, as in an outage.
 	if json.Unmarshal(response.Body, result) != nil {
-		return connect.Retriable(fmt.Errorf("the answer of %s is not that of an Iceberg catalog, or has more than 64 MiB; check %s",
+		return connect.Retriable(fmt.Errorf(
+			"the answer of %s is not that of an Iceberg catalog, or has more than 64 MiB; check %s",
 			originOf(target), warehouse.Prefix+keyURI))
 	}
 	return nil

@@ -76,7 +76,12 @@ func updatesOf(next *metadata.Table, change metadata.Change) []object {
 // moveMain repeats the branch's settings, because the update replaces them.
 func moveMain(next *metadata.Table) object {
 	main := next.Refs[metadata.MainBranch]
-	update := object{"action": "set-snapshot-ref", "ref-name": metadata.MainBranch, "type": main.Type, "snapshot-id": main.SnapshotID}
+	update := object{
+		"action":      "set-snapshot-ref",
+		"ref-name":    metadata.MainBranch,
+		"type":        main.Type,
+		"snapshot-id": main.SnapshotID,
+	}
 
 	if main.MinSnapshotsToKeep != nil {
 		update["min-snapshots-to-keep"] = main.MinSnapshotsToKeep

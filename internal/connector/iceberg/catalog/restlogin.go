@@ -229,7 +229,11 @@ func (l sigV4Login) authorize(q *http.Request, body []byte) error {
 	payload := hex.EncodeToString(sum[:])
 	q.Header.Set("X-Amz-Content-Sha256", payload)
 
-	credentials := sdk.Credentials{AccessKeyID: key.AccessKeyID, SecretAccessKey: key.SecretAccessKey, SessionToken: key.SessionToken}
+	credentials := sdk.Credentials{
+		AccessKeyID:     key.AccessKeyID,
+		SecretAccessKey: key.SecretAccessKey,
+		SessionToken:    key.SessionToken,
+	}
 	if err := l.signer.SignHTTP(q.Context(), credentials, q, payload, l.service, l.region, time.Now()); err != nil {
 		return err
 	}

@@ -156,7 +156,8 @@ func TestTheLastColumnIDAndTheLogsNeverGoBack(t *testing.T) {
 	late := snapshot(4, 3)
 	late.TimestampMs = 10
 
-	next, err := parse(t, sample).Apply(metadata.Change{Schema: schemaUpTo(2), Snapshot: late}, "s3://lake/base", time.UnixMilli(10))
+	next, err := parse(t, sample).Apply(metadata.Change{Schema: schemaUpTo(2), Snapshot: late},
+		"s3://lake/base", time.UnixMilli(10))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -220,14 +221,16 @@ func TestWrongMetadataIsRefusedWithItsReason(t *testing.T) {
 func TestEitherNameOfTheCurrentSnapshotIsEnough(t *testing.T) {
 	for _, key := range []string{`"refs"`, `"current-snapshot-id"`} {
 		table := parse(t, marshal(t, parse(t, strings.Replace(sample, key, `"renamed"`, 1))))
-		if table.Current().ID != head || fmt.Sprint(decode(t, marshal(t, table))["current-snapshot-id"]) != fmt.Sprint(int64(head)) {
+		if table.Current().ID != head ||
+			fmt.Sprint(decode(t, marshal(t, table))["current-snapshot-id"]) != fmt.Sprint(int64(head)) {
 			t.Errorf("without %s: %s", key, marshal(t, table))
 		}
 	}
 }
 
 func TestANewTableHasWhatTheFormatRequires(t *testing.T) {
-	table, err := metadata.New("id", "/t", schemaUpTo(2), *ice.UnpartitionedSpec, map[string]string{"format-version": "2"}, time.Now())
+	table, err := metadata.New("id", "/t", schemaUpTo(2), *ice.UnpartitionedSpec,
+		map[string]string{"format-version": "2"}, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

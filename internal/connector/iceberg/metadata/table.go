@@ -1,5 +1,5 @@
-// Package metadata reads and writes the JSON file that describes an Iceberg table of format version 2. It keeps the fields that it
-// does not know, because other programs write the same tables.
+// Package metadata reads and writes the JSON file that describes an Iceberg table of format version 2. It keeps the
+// fields that it does not know, because other programs write the same tables.
 //
 // iceberg-go has such a type too, but its package adds about 50 MB to a program.
 //

@@ -108,7 +108,9 @@ func (c *chunk) endPage(b *groupBuilder) error {
 	c.rows += int64(rows)
 	c.statistics.values += int64(count)
 	c.statistics.nulls += int64(c.nulls)
-	c.definitions, c.repetitions, c.plain = c.definitions[:0], c.repetitions[:0], c.plain[:0]
+	c.definitions = c.definitions[:0]
+	c.repetitions = c.repetitions[:0]
+	c.plain = c.plain[:0]
 	c.nulls = 0
 	return err
 }

@@ -78,7 +78,10 @@ func (ev *evolution) verified(old *ice.Schema, in *Input) (*ice.Schema, error) {
 	if errors.Is(err, ErrEvolve) {
 		// The caller must not evolve again.
 		refused, _ := errors.AsType[pathError](err)
-		return nil, pathError{error: errors.New(err.Error() + ", and Iceberg does not allow that change; " + remedy), path: refused.path}
+		return nil, pathError{
+			error: errors.New(err.Error() + ", and Iceberg does not allow that change; " + remedy),
+			path:  refused.path,
+		}
 	}
 	return schema, err
 }

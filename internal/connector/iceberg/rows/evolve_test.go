@@ -165,7 +165,8 @@ func TestTypesOverrideInference(t *testing.T) {
 		"raw":   object{"a": []any{int64(1)}},
 		"items": []any{object{"at": "1970-01-02"}},
 	}}))
-	wantEqual(t, tb.columns(), "attrs:map<key:string! value:long> items:list<element:struct<at:date>> n:int price:double raw:string")
+	wantEqual(t, tb.columns(),
+		"attrs:map<key:string! value:long> items:list<element:struct<at:date>> n:int price:double raw:string")
 	wantEqual(t, tb.show(row.Data), `attrs=["x" 1] items=[{at=1}] price=10 raw="{\"a\":[1]}"`)
 
 	must(tb.encode(recordOf("n", optional("int64"), int64(1))))
@@ -177,7 +178,9 @@ func TestTypesOverrideInference(t *testing.T) {
 	})
 	wantError(t, err, "string cannot hold")
 
-	for _, text := range []string{"a", ":int", "a:", "a:integer", "a:decimal(39,0)", "a:decimal(2,3)", "a:list<>", "a:int,A:int"} {
+	for _, text := range []string{
+		"a", ":int", "a:", "a:integer", "a:decimal(39,0)", "a:decimal(2,3)", "a:list<>", "a:int,A:int",
+	} {
 		if _, err := ParseTypes(text); err == nil {
 			t.Errorf("%q is accepted", text)
 		}
@@ -194,12 +197,17 @@ func TestNamesThatReadersCannotTakeAreRefused(t *testing.T) {
 	}
 
 	for want, values := range map[string][]any{
-		"use this name":       {object{"_offset": int64(1)}, object{"_POS": true}, object{"_partition": true}, object{"at_day": true}},
-		"differ only in case": {object{"a": true, "A": true}, structOf("b", optional("string"), nil, "B", optional("string"), nil)},
-		"share this name":     {object{"a.b": true, "a": object{"b": true}}},
-		"1 to 255 bytes":      {object{"": true}, object{strings.Repeat("n", 256): true}},
-		"1000 columns":        {wide},
-		"60 levels deep":      {deep},
+		"use this name": {
+			object{"_offset": int64(1)}, object{"_POS": true}, object{"_partition": true}, object{"at_day": true},
+		},
+		"differ only in case": {
+			object{"a": true, "A": true},
+			structOf("b", optional("string"), nil, "B", optional("string"), nil),
+		},
+		"share this name": {object{"a.b": true, "a": object{"b": true}}},
+		"1 to 255 bytes":  {object{"": true}, object{strings.Repeat("n", 256): true}},
+		"1000 columns":    {wide},
+		"60 levels deep":  {deep},
 	} {
 		for _, value := range values {
 			tb := newTable(t, Options{PartitionNames: []string{"at_day"}})

@@ -105,7 +105,9 @@ func TestParseSpec(t *testing.T) {
 	_, err := ParseSpec("at", schema)
 	wantError(t, err, "cannot be partitioned by it")
 
-	for _, text := range []string{"a,", "day()", "day(a", "day(a,1)", "bucket(a)", "bucket(a,0)", "week(a)", "a,a", "day(a),hour(a)"} {
+	for _, text := range []string{
+		"a,", "day()", "day(a", "day(a,1)", "bucket(a)", "bucket(a,0)", "week(a)", "a,a", "day(a),hour(a)",
+	} {
 		if CheckSpec(text) == nil {
 			t.Errorf("%q is accepted", text)
 		}

@@ -32,7 +32,8 @@ func (e *Encoder) temporalOrCut(c *column, s *connect.Schema, v any) (int64, err
 	case cutErr != nil:
 		return 0, err
 	case e.options.Cut == nil:
-		return 0, c.errorf("the value has nanoseconds, and the column ends at microseconds; to cut them off, set %s=warn", KeyRounding)
+		return 0, c.errorf("the value has nanoseconds, and the column ends at microseconds; "+
+			"to cut them off, set %s=warn", KeyRounding)
 	}
 
 	e.options.Cut(c.field.Name)

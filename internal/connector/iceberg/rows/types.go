@@ -26,8 +26,8 @@ func ParseTypes(text string) (map[string]string, error) {
 		types[name] = strings.ToLower(strings.TrimSpace(item[colon+1:]))
 		typeName, _, isValid := cutEncoding(types[name])
 		if !isValid {
-			return nil, fmt.Errorf("the encoding of %q is not valid; after the slash, a time takes days, seconds, millis, micros "+
-				"or nanos, and binary takes base64", item)
+			return nil, fmt.Errorf("the encoding of %q is not valid; "+
+				"after the slash, a time takes days, seconds, millis, micros or nanos, and binary takes base64", item)
 		}
 		if parseType(typeName, 0) == nil {
 			return nil, fmt.Errorf("the type of %q is not valid; use boolean, int, long, float, double, decimal(P,S) "+

@@ -68,8 +68,8 @@ func expiredAt(t *metadata.Table, now, maxAge int64) (expired []int64) {
 	return expired
 }
 
-// DeleteExpired deletes the files that only the snapshots needed which a commit has removed. If it fails, [Sweep] finds those with
-// our names later.
+// DeleteExpired deletes the files that only the snapshots needed which a commit has removed.
+// If it fails, [Sweep] finds those with our names later.
 func DeleteExpired(ctx context.Context, before *metadata.Table, after *catalog.Table) error {
 	needed := newFileSet(after.Files)
 	for _, s := range guardsOf(after.Metadata) {
@@ -105,9 +105,9 @@ func DeleteExpired(ctx context.Context, before *metadata.Table, after *catalog.T
 	return nil
 }
 
-// guardsOf returns the snapshots that together have every file that a table still needs from its expired ones. On the main branch,
-// a snapshot has such a file only if its parent has it, so the oldest stands for the rest. The current one covers a file that was
-// added again by hand.
+// guardsOf returns the snapshots that together have every file that a table still needs from its expired ones. On the
+// main branch, a snapshot has such a file only if its parent has it, so the oldest stands for the rest. The current one
+// covers a file that was added again by hand.
 func guardsOf(t *metadata.Table) []*metadata.Snapshot {
 	main := slices.Collect(Ancestors(t, t.Current()))
 

@@ -35,7 +35,8 @@ type Partition struct {
 	Values map[int]any
 }
 
-// Deleted returns the rows of a data file that are deleted in the snapshot of its [View]. The next [View.Sync] changes the result.
+// Deleted returns the rows of a data file that are deleted in the snapshot of its [View].
+// The next [View.Sync] changes the result.
 func (f *File) Deleted() *Positions { return &f.deleted }
 
 // Read calls read with the file's content. If the store fails, that is the error, whatever read has made of it, so that an outage

@@ -23,7 +23,9 @@ type manifestWriter struct {
 }
 
 // write adds an entry with one of the methods Add, Existing and Delete.
-func (w *manifestWriter) write(ctx context.Context, add func(*ice.ManifestWriter, ice.ManifestEntry) error, entry ice.ManifestEntry) error {
+func (w *manifestWriter) write(
+	ctx context.Context, add func(*ice.ManifestWriter, ice.ManifestEntry) error, entry ice.ManifestEntry,
+) error {
 	if w.open == nil {
 		if err := w.begin(); err != nil {
 			return err

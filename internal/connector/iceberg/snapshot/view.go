@@ -24,8 +24,9 @@ type View struct {
 	partitions map[string]*Partition
 }
 
-// Sync moves the view to the table's current snapshot, and reads only what has changed. A file keeps its address for as long as it
-// is in the table, unless the table's history has changed. After an error, the view is unusable until a later call succeeds.
+// Sync moves the view to the table's current snapshot, and reads only what has changed. A file keeps its address
+// for as long as it is in the table, unless the table's history has changed. After an error, the view is
+// unusable until a later call succeeds.
 func (v *View) Sync(ctx context.Context, t *catalog.Table) error {
 	head := t.Metadata.Current()
 	if v.complete && Same(head, v.head) {

@@ -186,7 +186,9 @@ func (p *manifestPlan) merge() {
 }
 
 // writePlan writes the new manifests of one kind, and takes the files that it has marked as removed out of removed.
-func (d *Draft) writePlan(ctx context.Context, kind manifestKind, p *manifestPlan, removed map[string]bool) ([]ice.ManifestFile, error) {
+func (d *Draft) writePlan(
+	ctx context.Context, kind manifestKind, p *manifestPlan, removed map[string]bool,
+) ([]ice.ManifestFile, error) {
 	w := &manifestWriter{draft: d, kind: kind}
 
 	for _, f := range p.added {

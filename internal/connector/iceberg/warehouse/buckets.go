@@ -28,8 +28,8 @@ func Region(properties map[string]string) string {
 	return cmp.Or(configured, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), "us-east-1")
 }
 
-// AWSCredentials returns key if it is set, and otherwise the worker's credentials. If properties name a role, it assumes that with
-// them.
+// AWSCredentials returns key if it is set, and otherwise the worker's credentials.
+// If properties name a role, it assumes that with them.
 func AWSCredentials(key aws.Credentials, properties map[string]string) (aws.Provider, error) {
 	settings, err := aws.LoadSettings("")
 	if err != nil {
@@ -86,7 +86,8 @@ func configureS3(o *objectstore.Options, properties map[string]string) (err erro
 
 	encryption, known := encryptions[strings.ToLower(properties[keyEncryption])]
 	if !known {
-		return fmt.Errorf("%s is %.20q, which is not supported; use s3, kms or dsse-kms", keyEncryption, properties[keyEncryption])
+		return fmt.Errorf("%s is %.20q, which is not supported; use s3, kms or dsse-kms",
+			keyEncryption, properties[keyEncryption])
 	}
 	o.Encryption = encryption
 	if strings.HasPrefix(encryption, "aws:kms") {

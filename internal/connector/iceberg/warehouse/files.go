@@ -144,8 +144,8 @@ func (f *Files) Replace(ctx context.Context, location, version string, data []by
 	})
 }
 
-// CheckConditions returns an error if the store ignores the condition of [Files.Replace]. It writes and deletes a file at scratch,
-// which nobody else may use.
+// CheckConditions returns an error if the store ignores the condition of [Files.Replace]. It writes and deletes a file
+// at scratch, which nobody else may use.
 func (f *Files) CheckConditions(ctx context.Context, scratch string) error {
 	return f.do(ctx, scratch, objectstore.Write, func(store objectstore.Timely, key string) error {
 		return objectstore.CheckConditions(ctx, store, key)

@@ -53,12 +53,20 @@ func Keys() []connect.Key {
 
 		{Name: keyEndpoint, Doc: "The URL of a store other than AWS that speaks S3."},
 		{Name: keyRegion, Validate: s3.CheckHostPart, Doc: "The bucket's region. If not set, it is AWS_REGION or us-east-1."},
-		{Name: keyAccessKey, Doc: "The access key. Without it, the worker's environment, its AWS credentials and its role are tried."},
+		{
+			Name: keyAccessKey,
+			Doc:  "The access key. Without it, the worker's environment, its AWS credentials and its role are tried.",
+		},
 		{Name: keySecretKey, Type: secret, Doc: "The secret key."},
 		{Name: keySessionToken, Type: secret, Importance: low, Doc: "The session token of a temporary key."},
 		{Name: keyPathStyle, Type: connect.KeyBoolean, Importance: low,
 			Doc: "Whether the bucket is named in the path, and not in the host name. If not set, it is with an endpoint."},
-		{Name: keyEncryption, Values: []string{"none", "s3", "kms", "dsse-kms"}, Importance: low, Doc: "How S3 encrypts new files."},
+		{
+			Name:       keyEncryption,
+			Values:     []string{"none", "s3", "kms", "dsse-kms"},
+			Importance: low,
+			Doc:        "How S3 encrypts new files.",
+		},
 		{Name: keyEncryptionKey, Type: secret, Importance: low, Doc: "The id, alias or ARN of the key for kms and dsse-kms."},
 		{Name: keyACL, Importance: low, Doc: "The ACL of new files.", Values: []string{
 			"private", "public-read", "public-read-write", "authenticated-read", "aws-exec-read", "bucket-owner-read",

@@ -7,7 +7,8 @@ import (
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
-// Over returns files that are all in one store, for tests. The key of s3://bucket/a is bucket/a, and that of /tables/a is tables/a.
+// Over returns files that are all in one store, for tests.
+// The key of s3://bucket/a is bucket/a, and that of /tables/a is tables/a.
 func Over(store objectstore.Store) *Files { return &Files{stores: oneStore{store}} }
 
 type oneStore struct{ store objectstore.Store }

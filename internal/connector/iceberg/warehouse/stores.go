@@ -140,7 +140,9 @@ func (s *stores) prepareRoot(root string) error {
 }
 
 // open returns the store that was opened with the same properties, or else a new one.
-func (s *stores) open(id storeID, properties map[string]string, open func() (objectstore.Store, error)) (objectstore.Store, error) {
+func (s *stores) open(
+	id storeID, properties map[string]string, open func() (objectstore.Store, error),
+) (objectstore.Store, error) {
 	s.mu.Lock()
 	known, ok := s.opened[id]
 	s.mu.Unlock()

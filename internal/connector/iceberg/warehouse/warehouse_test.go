@@ -177,7 +177,9 @@ func TestNoLocationReachesAPathThatTheWorkerRefuses(t *testing.T) {
 
 	files := open(t, allowed, map[string]string{KeyWarehouse: allowed})
 	for _, files := range []*Files{files, files.ForTable(root, nil)} {
-		for _, location := range []string{private, "file:" + private, allowed + "/../private", "file://host" + private, "private"} {
+		for _, location := range []string{
+			private, "file:" + private, allowed + "/../private", "file://host" + private, "private",
+		} {
 			for i, err := range everything(t.Context(), files, location) {
 				if err == nil || errors.Is(err, fs.ErrNotExist) || connect.IsRetriable(err) {
 					t.Errorf("call %d with %s: %v", i, location, err)
@@ -251,7 +253,8 @@ func forEachCloud(t *testing.T, status int, code string, test func(t *testing.T,
 	for _, location := range []string{"s3://lake/a", "gs://lake/a", "abfss://lake@me.dfs.core.windows.net/a"} {
 		t.Run(location[:2], func(t *testing.T) { test(t, files, location) })
 	}
-	if readers := fmt.Sprint(files.ReaderProperties()); strings.Contains(readers, secret) || !strings.Contains(readers, server.URL) {
+	if readers := fmt.Sprint(files.ReaderProperties()); strings.Contains(readers, secret) ||
+		!strings.Contains(readers, server.URL) {
 		t.Errorf("readers get %s", readers)
 	}
 }
@@ -269,7 +272,8 @@ func TestARefusalIsNoOutageAndNamesTheConnectorsKeys(t *testing.T) {
 		forEachCloud(t, status, code, func(t *testing.T, files *Files, location string) {
 			for i, err := range everything(t.Context(), files, location) {
 				text := fmt.Sprint(err)
-				isWrong := strings.Contains(text, "rsm.") || strings.Contains(text, "klamm.remote") || strings.Contains(text, secret)
+				isWrong := strings.Contains(text, "rsm.") || strings.Contains(text, "klamm.remote") ||
+					strings.Contains(text, secret)
 				if err == nil || isWrong || connect.IsRetriable(err) || errors.Is(err, ErrNotFound) {
 					t.Errorf("%s in call %d: %v", code, i, err)
 				}

@@ -215,7 +215,8 @@ func (g *controlGuard) compareTable(ctx context.Context, c store.Connector, name
 
 	for partition, offset := range table.ControlOffsets[remembered] {
 		if offset > ends[now.Name][partition].Offset {
-			return wouldSkip(fmt.Sprintf("table %s remembers offsets that the control topic %s does not have", name, now.Name)), nil
+			return wouldSkip(fmt.Sprintf("table %s remembers offsets that the control topic %s does not have",
+				name, now.Name)), nil
 		}
 	}
 	return "", nil

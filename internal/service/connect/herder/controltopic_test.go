@@ -12,7 +12,9 @@ func TestApachesSinkIsHeldUnlessItsOffsetsAreKnownToContinue(t *testing.T) {
 		return store.ControlTopic{Name: "control", ID: id, History: history}
 	}
 	known, held := topic("a", ""), store.ControlTopic{Name: "control", ID: "a", Problem: "ahead"}
-	unknown, level, failed := tableVerdict{}, tableVerdict{isComplete: true}, tableVerdict{hasFailed: true}
+	unknown := tableVerdict{}
+	level := tableVerdict{isComplete: true}
+	failed := tableVerdict{hasFailed: true}
 
 	for name, c := range map[string]struct {
 		before, now store.ControlTopic

@@ -134,7 +134,8 @@ func (h *Herder) Table(ctx context.Context, connector, name string) (table *Tabl
 	return namesakes[i], namesakes, nil
 }
 
-// LoadTables sets Stored or Problem of each table. Each store has its own turns, so a slow one leaves only its own tables unknown.
+// LoadTables sets Stored or Problem of each table.
+// Each store has its own turns, so a slow one leaves only its own tables unknown.
 func LoadTables(ctx context.Context, tables []*Table, how Loading) {
 	ctx, cancel := context.WithTimeout(ctx, how.timeout())
 	defer cancel()
@@ -193,10 +194,12 @@ func checkSoleWriter(ctx context.Context, t *Table, namesakes []*Table) error {
 	for _, other := range namesakes {
 		switch {
 		case other.Problem != nil:
-			return errorf(http.StatusServiceUnavailable, "Several connectors write a table %s, and the one of %s cannot be read: %v",
+			return errorf(http.StatusServiceUnavailable,
+				"Several connectors write a table %s, and the one of %s cannot be read: %v",
 				t.Name, other.Connector.Name, other.Problem)
 		case other != t && t.SameAs(other):
-			return errorf(http.StatusBadRequest, "Connector %s also writes table %s; delete that connector first, or keep the files.",
+			return errorf(http.StatusBadRequest,
+				"Connector %s also writes table %s; delete that connector first, or keep the files.",
 				other.Connector.Name, t.Name)
 		}
 	}

@@ -20,7 +20,9 @@ func TestEveryRouteThatChangesHasOneAuditEntry(t *testing.T) {
 
 	var log strings.Builder
 	a := New(nil, nil, logins, slog.New(slog.NewTextHandler(&log, nil)), prometheus.NewRegistry())
-	values := strings.NewReplacer("{name}", "a%2Fb", "{logger}", "a%2Fb", "{task}", "0", "{plugin}", "p", "{table}", "t", "{$}", "")
+	values := strings.NewReplacer(
+		"{name}", "a%2Fb", "{logger}", "a%2Fb", "{task}", "0", "{plugin}", "p", "{table}", "t", "{$}", "",
+	)
 
 	for route := range a.routes() {
 		method, path, _ := strings.Cut(route, " ")

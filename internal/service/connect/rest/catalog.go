@@ -209,7 +209,11 @@ func (c *catalog) below(r *http.Request, namespace []string) ([]*herder.Table, e
 
 	tables, err := c.readable(r, isBelow, herder.ForList)
 	if err == nil && len(tables) == 0 && len(namespace) > 0 {
-		err = &catalogError{"Namespace does not exist: " + strings.Join(namespace, "."), "NoSuchNamespaceException", http.StatusNotFound}
+		err = &catalogError{
+			"Namespace does not exist: " + strings.Join(namespace, "."),
+			"NoSuchNamespaceException",
+			http.StatusNotFound,
+		}
 	}
 	return tables, err
 }
@@ -232,11 +236,14 @@ func (c *catalog) readable(r *http.Request, isWanted func(*herder.Table) bool, h
 	}
 
 	herder.LoadTables(r.Context(), tables, how)
-	tables = slices.DeleteFunc(tables, func(t *herder.Table) bool { return t.Stored == nil && t.Problem == nil || t.InOtherCatalog() })
+	tables = slices.DeleteFunc(tables, func(t *herder.Table) bool {
+		return t.Stored == nil && t.Problem == nil || t.InOtherCatalog()
+	})
 	return who.filter(r.Context(), tables, how)
 }
 
-// filter removes the tables with a topic that the reader may not read. The brokers audit a refusal only if it has named the table.
+// filter removes the tables with a topic that the reader may not read.
+// The brokers audit a refusal only if it has named the table.
 func (who reader) filter(ctx context.Context, tables []*herder.Table, how herder.Loading) ([]*herder.Table, error) {
 	var topics []string
 	for _, t := range tables {

@@ -66,7 +66,8 @@ func (t *tokens) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := service.ReadBody(r, maxFormBytes)
 	form, formErr := url.ParseQuery(string(body))
 	if err != nil || formErr != nil {
-		refuse(http.StatusBadRequest, "invalid_request", fmt.Sprintf("The body must be a form of at most %d KiB.", maxFormBytes>>10))
+		refuse(http.StatusBadRequest, "invalid_request",
+			fmt.Sprintf("The body must be a form of at most %d KiB.", maxFormBytes>>10))
 		return
 	}
 	if grant := form.Get("grant_type"); grant != grantPassword && grant != grantExchange {

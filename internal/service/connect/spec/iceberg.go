@@ -27,7 +27,8 @@ const (
 	keyAllowCasts   = "klamm.iceberg.java.allow.casts"
 )
 
-const castProblem = "without a schema, Apache's sink gives a column the type of its first value, so after 10 it stores 10.99 as 10"
+const castProblem = "without a schema, Apache's sink gives a column the type of its first value, " +
+	"so after 10 it stores 10.99 as 10"
 
 // IsIcebergSink reports whether a configuration has the class of the two Iceberg sinks.
 func IsIcebergSink(raw map[string]string) bool {
@@ -63,7 +64,9 @@ func isForApacheSink(raw map[string]string) bool {
 }
 
 func hasHadoopKeys(raw map[string]string) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Keys(raw)), func(key string) bool { return strings.HasPrefix(key, "iceberg.hadoop") })
+	return slices.ContainsFunc(slices.Collect(maps.Keys(raw)), func(key string) bool {
+		return strings.HasPrefix(key, "iceberg.hadoop")
+	})
 }
 
 // builtInKeys returns the sorted keys that ask for something that only the built-in sink does.
@@ -141,14 +144,15 @@ func (w *Worker) CheckApacheSink(stored store.Connector, raw map[string]string) 
 	var problems []error
 	for _, key := range builtInKeys(raw) {
 		if raw[key] != before[key] {
-			reason := "the connector runs in Java, and only the built-in sink has this; remove it, or set " + KeyRuntime + "=klamm"
+			reason := "the connector runs in Java, and only the built-in sink has this; " +
+				"remove it, or set " + KeyRuntime + "=klamm"
 			problems = append(problems, &connect.KeyError{Key: key, Reason: reason})
 		}
 	}
 
 	if key := w.castingKey(raw); key != "" && w.castingKey(before) == "" {
-		reason := castProblem + "; use the built-in sink with klamm table create, or create the table yourself and turn this off, " +
-			"or accept that with " + keyAllowCasts + "=true"
+		reason := castProblem + "; use the built-in sink with klamm table create, " +
+			"or create the table yourself and turn this off, or accept that with " + keyAllowCasts + "=true"
 		problems = append(problems, &connect.KeyError{Key: key, Reason: reason})
 	}
 

@@ -28,7 +28,8 @@ type mistake struct {
 // Mistakes joins a *connect.KeyError for each mistake in the configuration of a Java connector, whose plugins define some keys.
 func Mistakes(values map[string]string, defined []string) error {
 	var problems []error
-	for _, m := range findMistakes(values, append(defined, KeyRuntime, keyUnused, keyAllowCasts), func(string) bool { return false }) {
+	for _, m := range findMistakes(values, append(defined, KeyRuntime, keyUnused, keyAllowCasts),
+		func(string) bool { return false }) {
 		problems = append(problems, &m.KeyError)
 	}
 

@@ -79,7 +79,8 @@ func tableKeys() []connect.Key {
 		},
 		{
 			Name: KeyWarehouse + ".*",
-			Doc:  "One of Iceberg's properties for that warehouse, such as s3.endpoint. New tables get a copy, so it cannot be a secret.",
+			Doc: "One of Iceberg's properties for that warehouse, such as s3.endpoint. " +
+				"New tables get a copy, so it cannot be a secret.",
 		},
 		{
 			Name: keyTokenSecret, Type: connect.KeyPassword,

@@ -91,7 +91,9 @@ func (c cluster) rangeOf(ctx context.Context, topic string, from map[int32]int64
 	return starts, ends, nil
 }
 
-func (c cluster) read(ctx context.Context, topic string, starts map[int32]kgo.Offset, ends map[int32]int64, each func([]byte)) error {
+func (c cluster) read(
+	ctx context.Context, topic string, starts map[int32]kgo.Offset, ends map[int32]int64, each func([]byte),
+) error {
 	cl, err := dial(ctx, c.spec, "consumer", 0,
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: starts}),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()),

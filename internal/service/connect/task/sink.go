@@ -74,7 +74,13 @@ func (t *Task) runSink(stop, work context.Context, plugin connect.Sink) (err err
 		return KafkaError(err)
 	}
 	defer s.deadLetters.close()
-	env := connect.SinkEnv{Env: t.env(), Reject: s.reject, FindRestore: s.findRestore, FindTopic: s.findTopic, Cluster: cluster{t.Spec}}
+	env := connect.SinkEnv{
+		Env:         t.env(),
+		Reject:      s.reject,
+		FindRestore: s.findRestore,
+		FindTopic:   s.findTopic,
+		Cluster:     cluster{t.Spec},
+	}
 	err = t.reportIfSlow(errSlowStart, func() (err error) {
 		s.task, err = plugin.OpenSink(work, env)
 		return err

@@ -46,7 +46,8 @@ func (b blobs) Replace(ctx context.Context, key, version string, data []byte) er
 	}
 
 	err := b.put(ctx, key, bytes.NewReader(data), int64(len(data)), &blob.AccessConditions{ModifiedAccessConditions: condition})
-	if hasCode(err, bloberror.ConditionNotMet) || hasCode(err, bloberror.BlobAlreadyExists) || hasCode(err, bloberror.BlobNotFound) {
+	if hasCode(err, bloberror.ConditionNotMet) || hasCode(err, bloberror.BlobAlreadyExists) ||
+		hasCode(err, bloberror.BlobNotFound) {
 		return objectstore.ErrConflict
 	}
 	return err
