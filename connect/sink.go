@@ -66,8 +66,8 @@ type Topic struct {
 	Starts, Ends []int64
 	// CleanupPolicy is the topic's cleanup.policy. It is empty if the task lacks the right DescribeConfigs.
 	CleanupPolicy string
-	// DeleteRetention is the topic's delete.retention.ms, the time for which compaction keeps a tombstone. It is known
-	// only together with CleanupPolicy.
+	// DeleteRetention is the topic's delete.retention.ms, how long compaction keeps a tombstone.
+	// It is known only together with CleanupPolicy.
 	DeleteRetention time.Duration
 }
 

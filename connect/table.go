@@ -36,7 +36,7 @@ type Table struct {
 	// Metadata is the content of the file at MetadataLocation.
 	Metadata         json.RawMessage
 	MetadataLocation string
-	// CatalogURI and CatalogWarehouse are those of another REST catalog that has the table. Otherwise both are empty.
+	// CatalogURI and CatalogWarehouse identify the table's catalog if it is another REST catalog. Otherwise both are empty.
 	CatalogURI, CatalogWarehouse string
 	// ReaderProperties say how to reach the store, under Iceberg's keys, such as s3.endpoint.
 	ReaderProperties map[string]string

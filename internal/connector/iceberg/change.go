@@ -42,7 +42,7 @@ type changeReader struct {
 	operationField string
 }
 
-// read sets c from a record. Its errors are those of a bad record.
+// read sets c from a record. An error means that the record is bad.
 func (cr changeReader) read(r *connect.Record, upserts bool, c *change) error {
 	*c = change{record: r, Input: rows.Input{
 		Schema:    r.ValueSchema,
@@ -85,7 +85,7 @@ func isEvent(value any) bool {
 	return false
 }
 
-// readEvent replaces a change event with its row. That of a delete is the old one, which may have the key's columns.
+// readEvent replaces a change event with its row. For a delete, it uses the old row, which may have the key's columns.
 func (c *change) readEvent() error {
 	event, part := c.Value, "after"
 

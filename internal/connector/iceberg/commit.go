@@ -28,7 +28,7 @@ type commits struct {
 	isOpen bool
 	// last is when the previous one ended, and pendingSince when the first record after it arrived.
 	last, pendingSince time.Time
-	// hadBacklog says that the records which the partitions had when they were assigned are not all committed.
+	// hadBacklog says that some records that the partitions had at assignment are not committed yet.
 	hadBacklog bool
 	conflicts  int // in a row
 	// drafts were sent, and had no good answer.

@@ -37,7 +37,7 @@ type indexEntry struct {
 	// file is nil if the table has no row with the key.
 	file     *snapshot.File
 	position int64
-	// origin is that of the row, or of a delete that the index remembers. Otherwise its partition is -1.
+	// origin is where the row, or a delete that the index remembers, came from. Otherwise its partition is -1.
 	origin rows.Origin
 }
 

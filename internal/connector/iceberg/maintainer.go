@@ -19,7 +19,7 @@ const (
 	checkInterval = 5 * time.Minute
 	// stepTime is how long a step goes on looking at tables, while records wait.
 	stepTime = time.Second
-	// maxBacklogWait is how long merges wait for the end of the backlog with which a task has started.
+	// maxBacklogWait is how long merges wait for a task to finish its initial backlog.
 	maxBacklogWait = 10 * time.Minute
 	// The first sweep comes soon, because a task may not live for a day.
 	firstSweep    = time.Hour

@@ -18,7 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/testing/outage/tasks"
 )
 
-// The stores are those of package objectstore, which runs the contract on each.
+// The stores come from package objectstore, which runs the contract on each.
 func TestTheSinkKeepsTheContractForOutagesOfACatalogAndItsTokenService(t *testing.T) {
 	start := func(t *testing.T, network *outage.Network) outage.Site {
 		env := connect.Env{Logger: slog.New(slog.DiscardHandler), CheckPath: func(string) error { return nil }}

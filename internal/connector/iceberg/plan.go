@@ -115,7 +115,8 @@ func addToGroups(groups [][]candidate, c candidate, fileBytes int64) [][]candida
 	return groups
 }
 
-// planDeletes merges the files of deletes like those of rows. One that is mostly about files which are gone is rewritten too.
+// planDeletes merges delete files the same way as data files.
+// It also rewrites a delete file that mostly refers to removed files.
 func (r *rewrite) planDeletes() {
 	t := r.table
 	partitions := map[*snapshot.Partition][]candidate{}

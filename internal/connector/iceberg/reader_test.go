@@ -102,7 +102,7 @@ func (f *fixture) scan(t *catalog.Table, s *metadata.Snapshot) (all []row) {
 	return all
 }
 
-// readFile also checks that no number is outside of the file's bounds, by which readers skip it.
+// readFile also checks that no number is outside the file's bounds, which readers use to skip the file.
 func (f *fixture) readFile(t *catalog.Table, file ice.DataFile, schema *ice.Schema) (all []row) {
 	f.Helper()
 	data := f.get(t, file.FilePath())

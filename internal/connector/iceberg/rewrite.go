@@ -48,7 +48,7 @@ type unreadableFile struct {
 	location string
 }
 
-// newMerge keeps the files in the order of their age, which is that of their rows.
+// newMerge keeps the files ordered by age, which is also the order of their rows.
 func newMerge(files []candidate) *merge {
 	m := new(merge)
 	for _, c := range files {

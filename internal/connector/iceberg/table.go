@@ -24,7 +24,8 @@ type shared struct {
 	indexes *indexes
 }
 
-// table is a task's state of one table. Its methods must not run concurrently, but those of two tables may.
+// table is a task's state of one table.
+// Its methods must not run concurrently, but different tables may be used concurrently.
 type table struct {
 	*shared
 	name       connect.TableName

@@ -18,7 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/process/budget"
 )
 
-// lastCommitTimeout limits the commit with which a task gives up partitions, or stops at a record.
+// lastCommitTimeout limits the commit that a task makes when it gives up partitions or stops at a record.
 const lastCommitTimeout = 30 * time.Second
 
 // task writes the partitions of one task into their tables.
@@ -310,7 +310,7 @@ func (t *task) Note(name connect.TopicPartition) string {
 	return notePrefix + uuid
 }
 
-// notePrefix tells the notes of this sink from those of another that had the connector's name.
+// notePrefix distinguishes this sink's notes from notes left by another sink with the same connector name.
 const notePrefix = "table "
 
 // Verify implements connect.Verifier. Each commit checks the table, and so does the maintenance of an idle one.

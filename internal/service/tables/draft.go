@@ -57,7 +57,7 @@ type Draft struct {
 	Interval time.Duration
 	// Types has entries such as price:double.
 	Types []string
-	// Format is that of the values.
+	// Format is the format of the records' values.
 	Format Format
 	// Config has keys of the connector, which replace all others.
 	Config map[string]string
@@ -137,7 +137,7 @@ func (d Draft) namesCatalog() bool {
 	return cmp.Or(d.Warehouse, d.Catalog, d.Config[spec.KeyCatalogWarehouse], d.Config[spec.KeyCatalogURI]) != ""
 }
 
-// settings returns the keys of the connector that follow from the draft, without those of Config.
+// settings returns the connector keys that follow from the draft, except the ones in Config.
 func (d Draft) settings() map[string]string {
 	config := map[string]string{
 		"name":                   ConnectorOf(d.FullName()),

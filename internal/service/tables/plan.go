@@ -160,7 +160,7 @@ func (p *Plan) Values() spec.Values {
 	return values
 }
 
-// findSource returns the topic with a name, or else that of the view with it.
+// findSource returns the topic with the given name, or else the topic of the view with that name.
 func (p Planner) findSource(ctx context.Context, name string) (source, error) {
 	var missing error = failure.NotFound("topic or view", name, "klamm topic list")
 	if spec.CheckTopic(name) == nil {

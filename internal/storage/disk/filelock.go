@@ -6,8 +6,8 @@ import (
 	"os"
 )
 
-// TryLockFile takes a brief lock that excludes all others who name the same path, in any process. It returns nil if somebody
-// else has the lock. The file exists only while the lock is held, and after a crash, which releases the lock.
+// TryLockFile takes a brief lock that excludes all other callers with the same path, in any process. It returns nil if
+// somebody else has the lock. The file exists only while the lock is held, and after a crash, which releases the lock.
 func TryLockFile(path string) (unlock func(), err error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o666)
 	if err != nil {

@@ -43,8 +43,8 @@ type Catalog interface {
 	Check(ctx context.Context, name connect.TableName) error
 	// Load returns the current state of a table, or fails with [ErrNoTable].
 	Load(ctx context.Context, name connect.TableName) (*Table, error)
-	// Create creates a table and its namespace, or fails with [ErrConflict] if the table exists. The catalog may assign other
-	// field ids, so use those of the result.
+	// Create creates a table and its namespace, or fails with [ErrConflict] if the table exists. The catalog may assign
+	// other field ids, so use the ids in the result.
 	Create(
 		ctx context.Context, name connect.TableName, schema *ice.Schema, spec ice.PartitionSpec, properties map[string]string,
 	) (*Table, error)

@@ -15,8 +15,9 @@ import (
 // parallelDeletes is how many files are deleted at once.
 const parallelDeletes = 16
 
-// drop marks the hint, deletes the files, and deletes the hint last. The mark keeps readers and writers from a table that lacks
-// files. It also tells the next attempt that the files are ours to delete, which those in a directory without a hint are not.
+// drop marks the hint, deletes the files, and deletes the hint last. The mark keeps readers and writers from a
+// table that lacks files. It also tells the next attempt that the files are ours to delete, unlike the files
+// in a directory without a hint.
 func (c *inWarehouse) drop(ctx context.Context, name connect.TableName) error {
 	dir, err := dirOf(c.location, name)
 	if err != nil {

@@ -117,7 +117,7 @@ func (c *inWarehouse) read(ctx context.Context, name connect.TableName, dir tabl
 		return nil, err
 	}
 
-	// The files of a copy are those of the original, which the copy's maintenance would delete.
+	// A copy refers to the original's files, and its maintenance would delete them.
 	if warehouse.Canonical(found.Location) != warehouse.Canonical(string(dir)) {
 		return nil, fmt.Errorf("it was copied or moved to %s from %.300q, where its metadata still expects its files; "+
 			"move it back, or use another table", dir, found.Location)

@@ -114,7 +114,7 @@ func restKeys() []connect.Key {
 	})
 }
 
-// tuningKeys are those of Java's clients that change neither the data nor who may see it.
+// tuningKeys are the Java client settings that change neither the data nor who may see it.
 func tuningKeys() []connect.Key {
 	return prefixed(connect.NoEffect(
 		"cache-enabled", "cache.*", "clients", "io.manifest.*", "rest-metrics-reporting-enabled", "rest-page-size",

@@ -27,7 +27,7 @@ const (
 var (
 	// ownStem matches the stems of this catalog's metadata files. Most other catalogs name theirs alike.
 	ownStem = regexp.MustCompile(`^(\d{5,18})-[0-9a-f-]{36}(\.gz)?$`)
-	// hadoopStem and hadoopHint match those of Java's Hadoop catalog.
+	// hadoopStem and hadoopHint match the file stems and hints that Java's Hadoop catalog writes.
 	hadoopStem = regexp.MustCompile(`^v(\d{1,18})(\.gz)?$`)
 	hadoopHint = regexp.MustCompile(`^\d+$`)
 )

@@ -74,7 +74,7 @@ func (c *rest) Close() {
 	c.files.Close()
 }
 
-// check cannot test the right to commit, for which the protocol has no request.
+// check cannot test the right to commit, because the protocol has no request for that.
 func (c *rest) check(ctx context.Context, name connect.TableName) error {
 	t, err := c.load(ctx, name)
 	if errors.Is(err, ErrNoTable) {

@@ -102,7 +102,7 @@ func newOAuthLogin(uri string, properties map[string]string, config *tls.Config)
 		timeout: timeoutOf(properties),
 	}
 
-	// The catalog's own endpoint may need them to find the tenant, as that of Polaris does.
+	// The catalog's own endpoint may need them to find the tenant, as in Polaris.
 	if originOf(l.grant.TokenURL) == originOf(uri) {
 		l.web.Transport = headerTransport{next: l.web.Transport, header: headerOf(properties)}
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// KeyFormatVersion is no property, but catalogs take it among those of a new table.
+	// KeyFormatVersion is not a property, but catalogs accept it among a new table's properties.
 	KeyFormatVersion = "format-version"
 	// keyPreviousVersions limits the metadata log.
 	keyPreviousVersions     = "write.metadata.previous-versions-max"
@@ -71,7 +71,7 @@ func New(
 	return t, nil
 }
 
-// Apply returns the table after a change. location is that of t's own file, which goes into the metadata log.
+// Apply returns the table after a change. location is the path of t's own file, and goes into the metadata log.
 func (t *Table) Apply(change Change, location string, now time.Time) (*Table, error) {
 	next := new(*t)
 

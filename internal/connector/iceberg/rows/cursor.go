@@ -14,7 +14,7 @@ import (
 const (
 	// batchValues is how many values a cursor decodes at once.
 	batchValues = 256
-	// seekRows is the distance from which a cursor looks up a row's page, instead of passing the rows before it.
+	// seekRows is the minimum distance at which a cursor looks up a row's page instead of skipping the rows before it.
 	seekRows = 1024
 )
 

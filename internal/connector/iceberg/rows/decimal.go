@@ -55,8 +55,8 @@ func (e *Encoder) putDecimal(c *column, s *connect.Schema, v any, at levels) err
 	return nil
 }
 
-// set sets the digits to those of a number, and returns its scale. A float gives the shortest digits that identify it,
-// which are the ones that JSON had.
+// set stores a number's digits, and returns its scale.
+// A float gives the shortest digits that identify it, which are the ones that JSON had.
 func (d *decimalScratch) set(s *connect.Schema, v any) (scale int, ok bool) {
 	switch v := v.(type) {
 	case connect.Decimal:
@@ -81,8 +81,8 @@ func (d *decimalScratch) set(s *connect.Schema, v any) (scale int, ok bool) {
 	return 0, ok && logicalOf(s).kind == kindUnknown
 }
 
-// printedFloat returns the float of which a number in JSON is a spelling. A program may print more digits than the fewest that
-// identify it, such as 0.10000000000000001, and the converter then makes a decimal of it.
+// printedFloat returns the float that a JSON number was printed from. A program may print more digits than the fewest
+// that identify it, such as 0.10000000000000001, and the converter then turns it into a decimal.
 func printedFloat(s *connect.Schema, v any) (f float64, ok bool) {
 	d, isDecimal := v.(connect.Decimal)
 	if s != nil || !isDecimal || d.Scale <= 0 {

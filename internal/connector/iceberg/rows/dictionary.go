@@ -19,7 +19,7 @@ const (
 type dictionary struct {
 	plain   []byte   // the entries in the plain encoding
 	ends    []uint32 // of the entries in plain, after a 0
-	hashes  []uint64 // of the entries. That of a number identifies it.
+	hashes  []uint64 // of the entries. A number's hash identifies it.
 	table   []int32  // open addressing: an entry's index plus one, or 0. At most a quarter is used.
 	seed    maphash.Seed
 	oddSeed uint64

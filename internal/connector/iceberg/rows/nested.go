@@ -13,7 +13,7 @@ import (
 // maxPlans is how many of Connect's schemas a struct column remembers.
 const maxPlans = 256
 
-// levels says where a cell belongs in its row. The definition level is that of a null.
+// levels says where a cell belongs in its row. definition is the level that a null gets there.
 type levels struct{ repetition, definition byte }
 
 // slot is the value that a record has for a column.
@@ -39,7 +39,7 @@ type skipped struct {
 
 func (s skipped) ignores(name string) bool { return s.ignore != "" && name == s.ignore }
 
-// plan matches the fields of one of Connect's struct schemas with those of a struct column.
+// plan matches the fields of one of Connect's struct schemas with a struct column's fields.
 type plan struct {
 	schema  *connect.Schema
 	targets []int  // the column's index for each field, or -1
@@ -148,7 +148,7 @@ func (e *Encoder) putMap(c *column, s *connect.Schema, v any, at levels) error {
 	return nil
 }
 
-// pushEntries returns the entries of a map. It sorts those of a Go map, so that equal values give equal rows.
+// pushEntries returns the entries of a map. It sorts a Go map's entries, so that equal values give equal rows.
 func (e *Encoder) pushEntries(v any) []entry {
 	outer := len(e.entries)
 	switch v := v.(type) {

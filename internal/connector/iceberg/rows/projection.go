@@ -70,7 +70,7 @@ func project(cursors []*cursor, c *column, stored *parquet.Column, definitions [
 		return projectFields(cursors, c.children, stored, definitions)
 	}
 
-	// A list or a map has three levels, of which the middle one repeats.
+	// A list or a map has three levels, and the middle one repeats.
 	middle := stored.Columns()
 	if len(middle) != 1 || !middle[0].Repeated() || len(middle[0].Columns()) != len(c.children) {
 		return nil, errStoredType(c)

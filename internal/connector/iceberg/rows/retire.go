@@ -12,10 +12,10 @@ import (
 // retiredSuffix follows the name of a column that has made way for one of another type.
 const retiredSuffix = "_old"
 
-// Retire renames the column that has refused a value, if the user has declared another type for its field. Iceberg
-// cannot change a type, so the old rows keep their values under the new name, and [Evolve] then adds the declared
-// column. reason is the error of [Encoder.Encode] or Evolve. The result is nil if no column can make way; those of the
-// key and the partitions never do.
+// Retire renames the column that has refused a value, if the user has declared another type for its field.
+// Iceberg cannot change a type, so the old rows keep their values under the new name, and [Evolve] then adds the
+// declared column. reason is the error of [Encoder.Encode] or Evolve. The result is nil if no column can make
+// way; key and partition columns never do.
 func Retire(schema *ice.Schema, spec ice.PartitionSpec, reason error, o Options) *ice.Schema {
 	refused, isAboutField := errors.AsType[pathError](reason)
 	parent, err := newRoot(schema, o.Types)

@@ -17,7 +17,7 @@ const (
 	maxBlockBytes = 128 << 10
 	// maxMemoryRows is the size of the rows up to which a file that never spilled stays in memory.
 	maxMemoryRows = 4 << 20
-	// assumedRatio is the size of a file divided by that of its rows, until a row group shows it.
+	// assumedRatio is the ratio of a file's size to its rows' size, until a row group shows the real one.
 	assumedRatio = 0.25
 )
 
@@ -166,7 +166,7 @@ func (w *Writer) writeGroup() error {
 	return nil
 }
 
-// writeFooter writes the offset indexes, with which a reader finds the page of a row, and then the metadata.
+// writeFooter writes the offset indexes, which readers use to find a row's page, and then the metadata.
 func (w *Writer) writeFooter() error {
 	var tail []byte
 	for i := range w.pages {
@@ -216,7 +216,7 @@ func freeBlock(block []byte) {
 }
 
 // createdBy has the form that Java's reader parses; it distrusts the bounds of strings otherwise. The version is this
-// writer's, by which readers could tell its faults.
+// writer's own, so that readers could work around its bugs.
 const createdBy = "klamm version 1.0.0 (build iceberg)"
 
 func marshal(v any) ([]byte, error) {

@@ -68,8 +68,8 @@ func expiredAt(t *metadata.Table, now, maxAge int64) (expired []int64) {
 	return expired
 }
 
-// DeleteExpired deletes the files that only the snapshots needed which a commit has removed.
-// If it fails, [Sweep] finds those with our names later.
+// DeleteExpired deletes the files that were needed only by the snapshots that a commit removed. If it fails, [Sweep]
+// later finds the ones that have our names.
 func DeleteExpired(ctx context.Context, before *metadata.Table, after *catalog.Table) error {
 	needed := newFileSet(after.Files)
 	for _, s := range guardsOf(after.Metadata) {

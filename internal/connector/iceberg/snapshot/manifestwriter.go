@@ -60,7 +60,7 @@ func (w *manifestWriter) begin() (err error) {
 	return nil
 }
 
-// schemaOf returns the newest schema that has the columns of a spec. Those of an older spec may have been dropped.
+// schemaOf returns the newest schema that has the columns of a spec. An older spec's columns may have been dropped.
 func (w *manifestWriter) schemaOf(spec ice.PartitionSpec) *ice.Schema {
 	t := w.draft.table.Metadata
 	hasColumns := func(schema *ice.Schema) bool {

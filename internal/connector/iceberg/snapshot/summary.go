@@ -46,7 +46,7 @@ func (a *amounts) add(content ice.ManifestEntryContent, rows, bytes int64) {
 	}
 }
 
-// summaryOf describes an update. manifests are those of the new snapshot.
+// summaryOf describes an update. manifests lists the new snapshot's manifests.
 func summaryOf(parent *metadata.Snapshot, manifests []ice.ManifestFile, u Update) map[string]string {
 	var added, removed, total amounts
 	for _, f := range u.Add {

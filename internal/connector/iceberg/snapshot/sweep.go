@@ -18,8 +18,8 @@ const (
 	orphanAge = 3 * MaxUncommitted
 )
 
-// Sweep deletes the files with our names that are days old and in no snapshot, such as those of a task that was killed. loaded is
-// when the table was read from its catalog. ownsCatalog says that this is the default one, whose files are ours too.
+// Sweep deletes the files with our names that are days old and in no snapshot, such as a killed task's uploads. loaded
+// is when the table was read from its catalog. ownsCatalog says that this is the default one, whose files are ours too.
 func Sweep(ctx context.Context, t *catalog.Table, loaded time.Time, ownsCatalog bool) error {
 	if !collectsGarbage(t.Metadata) {
 		return nil
@@ -60,7 +60,7 @@ func Sweep(ctx context.Context, t *catalog.Table, loaded time.Time, ownsCatalog 
 	return nil
 }
 
-// isCatalogFile is true for the metadata files of the default catalog, and for those with which it tests a store.
+// isCatalogFile is true for the metadata files of the default catalog, and for the files it uses to test a store.
 func isCatalogFile(t *catalog.Table, location string) bool {
 	return path.Dir(location) == path.Dir(t.MetadataLocation) &&
 		(strings.HasSuffix(location, ".metadata.json") || strings.HasSuffix(location, ".check"))

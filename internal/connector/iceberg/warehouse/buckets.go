@@ -28,8 +28,8 @@ func Region(properties map[string]string) string {
 	return cmp.Or(configured, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), "us-east-1")
 }
 
-// AWSCredentials returns key if it is set, and otherwise the worker's credentials.
-// If properties name a role, it assumes that with them.
+// AWSCredentials returns key if it is set, and otherwise the worker's credentials. If properties name a role, it uses
+// those credentials to assume the role.
 func AWSCredentials(key aws.Credentials, properties map[string]string) (aws.Provider, error) {
 	settings, err := aws.LoadSettings("")
 	if err != nil {
@@ -106,8 +106,8 @@ func configureS3(o *objectstore.Options, properties map[string]string) (err erro
 	return err
 }
 
-// configureAzure sends requests to the endpoint that the properties have for a host, or else to Azure itself. Whoever can write a
-// table's metadata chooses host.
+// configureAzure sends requests to the endpoint that the properties have for a host, or else to Azure itself. Anyone
+// who can write a table's metadata can choose host.
 func configureAzure(o *objectstore.Options, host string, properties map[string]string) error {
 	account, service, _ := strings.Cut(host, ".")
 	service, domain, _ := strings.Cut(service, ".")
@@ -152,7 +152,7 @@ func configureGoogle(o *objectstore.Options, properties map[string]string) error
 	o.Endpoint = properties[keyGoogleEndpoint]
 	o.Google.Token = properties[keyGoogleToken]
 
-	// Whoever receives the worker's token can use it on all its buckets.
+	// Anyone who receives the worker's token can use it on all its buckets.
 	endpoint, _ := aws.ParseEndpoint(o.Endpoint)
 	isGoogle := o.Endpoint == "" || endpoint.Scheme == "https" && strings.HasSuffix(endpoint.Host, ".googleapis.com")
 	if !isGoogle && o.Google.Token == "" {

@@ -25,7 +25,7 @@ type address struct {
 	kind kind
 	// bucket is empty for a local file. host is set only for Azure, where it begins with the account.
 	bucket, host string
-	// path has slashes, but none at its end. Only that of a local file is absolute.
+	// path has slashes, but none at its end. It is absolute only for a local file.
 	path string
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 // Over returns files that are all in one store, for tests.
-// The key of s3://bucket/a is bucket/a, and that of /tables/a is tables/a.
+// The key of s3://bucket/a is bucket/a, and the key of /tables/a is tables/a.
 func Over(store objectstore.Store) *Files { return &Files{stores: oneStore{store}} }
 
 type oneStore struct{ store objectstore.Store }

@@ -127,7 +127,8 @@ func (s *stores) splitPath(name string) (root, key string) {
 	return path.Split(name)
 }
 
-// prepareRoot checks the root of a store, which gets the unfinished files. It creates that of a table which a catalog has placed.
+// prepareRoot checks the root of a store, which gets the unfinished files.
+// It creates the root if a catalog chose the table's location.
 func (s *stores) prepareRoot(root string) error {
 	if err := s.checkPath(filepath.Clean(root)); err != nil {
 		return err

@@ -22,8 +22,8 @@ import (
 // eraseTimeout limits how long a deletion waits for the erasure of its secrets to be accepted.
 const eraseTimeout = 10 * time.Second
 
-// TokenSecret returns what all workers derive the key for the catalog's tokens from. The salt is the id of the config
-// topic, which only those know who may describe it. Either is empty if there is none.
+// TokenSecret returns the secret and salt that all workers use to derive the key for the catalog's tokens. The salt is
+// the config topic's id, known only to users who may describe that topic. Either is empty if there is none.
 func (h *Herder) TokenSecret(ctx context.Context) (secret, salt string, err error) {
 	secret, err = h.o.Worker.TokenSecret()
 	if err != nil || secret == "" || h.o.Mode == Standalone {

@@ -53,7 +53,7 @@ type TableInfo struct {
 	Partitions []TablePartition `json:"partitions,omitempty"`
 }
 
-// StoredTable is what a catalog says about a table. Its fields are those of [connect.Table].
+// StoredTable is what a catalog says about a table. Its fields mirror [connect.Table].
 type StoredTable struct {
 	Location         string            `json:"location"`
 	MetadataLocation string            `json:"metadata_location"`

@@ -258,7 +258,8 @@ func (h *Herder) tablesOf(ctx context.Context, c store.Connector, plugin connect
 	return slices.Collect(maps.Values(tables)), err
 }
 
-// topicsOf returns the sorted topics of a sink. Those of a pattern include deleted ones that it has read, as their tables stay.
+// topicsOf returns the sorted topics of a sink.
+// For a pattern, they include deleted topics that the sink has read, because their tables remain.
 func (h *Herder) topicsOf(ctx context.Context, name string, settings connect.Config, allTopics func() ([]string, error),
 ) ([]string, error) {
 	topics := slices.Clone(settings.List("topics"))

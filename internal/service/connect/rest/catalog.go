@@ -243,7 +243,7 @@ func (c *catalog) readable(r *http.Request, isWanted func(*herder.Table) bool, h
 }
 
 // filter removes the tables with a topic that the reader may not read.
-// The brokers audit a refusal only if it has named the table.
+// The brokers audit a refusal only if the reader named the table.
 func (who reader) filter(ctx context.Context, tables []*herder.Table, how herder.Loading) ([]*herder.Table, error) {
 	var topics []string
 	for _, t := range tables {

@@ -91,7 +91,8 @@ func (t *tokens) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// authenticate returns who makes a request, with a token of the catalog or any login of the listener. It is nil without logins.
+// authenticate identifies a request's caller by a catalog token or any login that the listener accepts. It returns nil
+// if the listener has no logins.
 func (t *tokens) authenticate(r *http.Request) (*access.Caller, error) {
 	if t.logins == nil {
 		return nil, nil

@@ -159,7 +159,7 @@ func (w *Worker) CheckApacheSink(stored store.Connector, raw map[string]string) 
 	return errors.Join(problems...)
 }
 
-// JavaWarnings returns a warning for each setting with which a connector in Java is known to change records.
+// JavaWarnings returns a warning for each setting that is known to make a Java connector change records.
 func (w *Worker) JavaWarnings(raw map[string]string) []string {
 	if w.castingKey(raw) == "" {
 		return nil

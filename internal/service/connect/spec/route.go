@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// KeyRuntime is the key with which a connector chooses between Java and this binary.
+	// KeyRuntime is the key that a connector uses to choose between Java and this binary.
 	KeyRuntime = "klamm.runtime"
 
 	keyClass = "connector.class"
@@ -93,7 +93,7 @@ func (w *Worker) JavaReason(raw map[string]string) (string, error) {
 	return w.JavaReasonAfter(store.Connector{}, raw)
 }
 
-// JavaReasonAfter is JavaReason for a configuration that replaces that of a stored connector.
+// JavaReasonAfter is JavaReason for a configuration that replaces a stored connector's configuration.
 func (w *Worker) JavaReasonAfter(stored store.Connector, raw map[string]string) (string, error) {
 	if checkKeyCount(raw) != nil || strings.TrimSpace(raw[keyClass]) == "" {
 		return "", nil

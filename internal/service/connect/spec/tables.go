@@ -19,7 +19,7 @@ const (
 	keyTokenSecret = "catalog.token.secret"
 )
 
-// The keys with which a [connect.TableKeeper] names its catalog.
+// The keys that name the catalog of a [connect.TableKeeper].
 const (
 	CatalogPrefix       = "iceberg.catalog."
 	KeyCatalogType      = CatalogPrefix + "type"
@@ -100,8 +100,8 @@ func checkWarehouse(warehouse string) error {
 	return nil
 }
 
-// CheckWarehouse refuses secrets among the properties of the worker's warehouse, because everybody who may list connectors can
-// read those. It needs Connectors. Errors put prefix before a key.
+// CheckWarehouse refuses secrets among the properties of the worker's warehouse, because anyone who may list connectors
+// can read them. It needs Connectors. Errors put prefix before a key.
 func (w *Worker) CheckWarehouse(prefix string) error {
 	const reason = "this is a secret; give the worker the store's credentials in its environment, or each table a reference " +
 		"to a config provider"

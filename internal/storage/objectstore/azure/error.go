@@ -56,7 +56,7 @@ func translate(err error) error {
 	return err
 }
 
-// outage marks an error that may pass, and for which the SDK has already repeated the request.
+// outage marks a possibly transient error that the SDK has already retried.
 func outage(err error) error { return aws.Retried{Err: aws.Outage{Err: err}} }
 
 func hasCode(err error, code bloberror.Code) bool {
