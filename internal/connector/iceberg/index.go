@@ -84,8 +84,8 @@ func (x *index) sync(ctx context.Context, store *warehouse.Files, encoder *rows.
 	return x.register(w, added)
 }
 
-// add enters the changes of a commit. It passes over the files that the view lacks, as when another task has committed the same
-// records first.
+// add enters the changes of a commit.
+// It passes over the files that the view lacks, as when another task has committed the same records first.
 //
 // remembersDeletes keeps the origin of the deletes in a backlog. An older change of such a key can still come from another
 // partition, and would otherwise bring the row back.

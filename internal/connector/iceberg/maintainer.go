@@ -62,8 +62,8 @@ type job struct {
 	done chan error
 }
 
-// step finishes the job if its work is done, and then starts the next one. It returns only errors that keep the task from
-// writing too.
+// step finishes the job if its work is done, and then starts the next one.
+// It returns only errors that keep the task from writing too.
 func (m *maintainer) step(ctx context.Context, tables map[string]*table) error {
 	if j := m.job; j != nil {
 		select {

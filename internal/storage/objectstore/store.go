@@ -31,8 +31,8 @@ type Store interface {
 	// Delete removes an object. A missing object is no error.
 	Delete(ctx context.Context, key string) error
 
-	// GetVersion is like Get, and also returns the object's version, which is never empty. Objects with different content have
-	// different versions.
+	// GetVersion is like Get, and also returns the object's version, which is never empty. Objects with different
+	// content have different versions.
 	GetVersion(ctx context.Context, key string, limit int64) (data []byte, version string, err error)
 	// Replace is like Put, but writes only if the object has the version, or does not exist and the version is empty. Otherwise
 	// it fails with [ErrConflict]. So it does if it has repeated a request that had succeeded unnoticed.

@@ -38,8 +38,8 @@ type Table struct {
 
 // Catalog has tables by name. Its methods may run concurrently. An outage is [connect.Retriable].
 type Catalog interface {
-	// Check verifies that the catalog can be reached, and the rights that can be tested without changing anything. The table need
-	// not exist.
+	// Check verifies that the catalog can be reached, and the rights that can be tested without changing
+	// anything. The table need not exist.
 	Check(ctx context.Context, name connect.TableName) error
 	// Load returns the current state of a table, or fails with [ErrNoTable].
 	Load(ctx context.Context, name connect.TableName) (*Table, error)

@@ -15,8 +15,8 @@ import (
 // footerBound is the length to which a row group's bounds are shortened. It is enough for the paths in delete files.
 const footerBound = 256
 
-// chunk builds the pages of one leaf in a row group. They are of version 1, and plain or with a dictionary, which every
-// reader knows.
+// chunk builds the pages of one leaf in a row group.
+// They are of version 1, and plain or with a dictionary, which every reader knows.
 type chunk struct {
 	column   *column
 	width    int

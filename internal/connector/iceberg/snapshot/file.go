@@ -11,8 +11,8 @@ import (
 	"github.com/klamm/klamm/internal/connector/iceberg/warehouse"
 )
 
-// File is a file of rows or of deletes, without its statistics, which would take ten times the memory. Its exported fields never
-// change.
+// File is a file of rows or of deletes, without its statistics, which would take ten times the memory.
+// Its exported fields never change.
 type File struct {
 	Location string
 	Content  ice.ManifestEntryContent

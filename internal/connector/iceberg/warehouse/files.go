@@ -25,8 +25,8 @@ const (
 	rangeBytes = 64 << 20
 )
 
-// Files reads and writes files. Its methods may run concurrently, and give up on a store that hangs. An outage is
-// [connect.Retriable].
+// Files reads and writes files. Its methods may run concurrently, and give up on a store that hangs. An
+// outage is [connect.Retriable].
 type Files struct {
 	stores resolver
 }

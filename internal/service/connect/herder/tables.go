@@ -183,8 +183,8 @@ func (h *Herder) DropTable(ctx context.Context, connector, name string) error {
 	})
 }
 
-// checkSoleWriter returns an error if another connector may write the same files. URLs have several spellings, so it asks the
-// stores.
+// checkSoleWriter returns an error if another connector may write the same files.
+// URLs have several spellings, so it asks the stores.
 func checkSoleWriter(ctx context.Context, t *Table, namesakes []*Table) error {
 	if len(namesakes) == 1 {
 		return nil
