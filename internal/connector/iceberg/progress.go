@@ -248,7 +248,7 @@ func earlierProgress(t *metadata.Table) (*progress, error) {
 
 	if oldest != nil && oldest.ParentID != nil {
 		return nil, fmt.Errorf("it was rolled back to snapshot %d, "+
-			"and the snapshots that say which records that has are expired; "+
+			"whose offsets are unknown, because the earlier snapshots have expired; "+
 			"make a later snapshot the current one, or %s", t.Current().ID, recreate)
 	}
 	return newProgress(), nil

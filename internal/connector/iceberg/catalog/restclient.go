@@ -192,7 +192,7 @@ func (c *restClient) call(ctx context.Context, method, target string, request ob
 	// The decoder's error could quote a credential. The request may have had its effect, as in an outage.
 	if json.Unmarshal(response.Body, result) != nil {
 		return connect.Retriable(fmt.Errorf(
-			"the answer of %s is not that of an Iceberg catalog, or has more than 64 MiB; check %s",
+			"%s does not answer like an Iceberg catalog, or has sent more than 64 MiB; check %s",
 			originOf(target), warehouse.Prefix+keyURI))
 	}
 	return nil

@@ -15,6 +15,11 @@ import (
 // footerBound is the length to which a row group's bounds are shortened. It is enough for the paths in delete files.
 const footerBound = 256
 
+// dictionaryEncoding is what Java's library writes into pages of version 1, so every reader knows it.
+//
+//lint:ignore SA1019 its successor is for files of version 2
+const dictionaryEncoding = parquetformat.PlainDictionary
+
 // chunk builds the pages of one leaf in a row group.
 // They are of version 1, and plain or with a dictionary, which every reader knows.
 type chunk struct {
@@ -145,7 +150,7 @@ func (c *chunk) appendValues(b *groupBuilder, count int) (_ parquetformat.Encodi
 		b.encoded, err = new(rle.DictionaryEncoding).EncodeInt32(b.encoded[:0], b.indexes)
 		b.page = append(b.page, b.encoded...)
 		c.dictionaryPages++
-		return parquetformat.PlainDictionary, err
+		return dictionaryEncoding, err
 	case c.column.kind == kindBoolean:
 		for group := range slices.Chunk(c.plain, 8) {
 			var packed byte
@@ -197,10 +202,10 @@ func (c *chunk) writeTo(out *output, b *groupBuilder) (m parquetformat.ColumnMet
 			return m, err
 		}
 		m.DictionaryPageOffset = start
-		m.Encoding = append(m.Encoding, parquetformat.PlainDictionary)
+		m.Encoding = append(m.Encoding, dictionaryEncoding)
 		m.EncodingStats = []parquetformat.PageEncodingStats{
-			{PageType: parquetformat.DictionaryPage, Encoding: parquetformat.PlainDictionary, Count: 1},
-			{PageType: parquetformat.DataPage, Encoding: parquetformat.PlainDictionary, Count: c.dictionaryPages},
+			{PageType: parquetformat.DictionaryPage, Encoding: dictionaryEncoding, Count: 1},
+			{PageType: parquetformat.DataPage, Encoding: dictionaryEncoding, Count: c.dictionaryPages},
 		}
 	}
 
@@ -238,7 +243,7 @@ func (c *chunk) writeDictionary(out *output, b *groupBuilder) (err error) {
 		Type: parquetformat.DictionaryPage,
 		DictionaryPageHeader: thrift.New(parquetformat.DictionaryPageHeader{
 			NumValues: int32(c.dictionary.len()),
-			Encoding:  parquetformat.PlainDictionary,
+			Encoding:  dictionaryEncoding,
 		}),
 	})
 	if err != nil {
