@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/connector/iceberg/catalog"
 	"github.com/klamm/klamm/internal/connector/iceberg/metadata"
 	"github.com/klamm/klamm/internal/connector/iceberg/snapshot"
+	"github.com/klamm/klamm/internal/connector/iceberg/warehouse"
 	"github.com/klamm/klamm/internal/process/budget"
 )
 
@@ -24,6 +25,8 @@ const (
 	// The first sweep comes soon, because a task may not live for a day.
 	firstSweep    = time.Hour
 	sweepInterval = 24 * time.Hour
+	// maxMissing is how many jobs in a row may miss a file before that counts as a failure.
+	maxMissing = 3
 	// mergeBytes is about the memory that a merge takes.
 	mergeBytes = 3 * groupBytes
 )
@@ -34,6 +37,8 @@ type upkeep struct {
 	hasChanged bool
 	// since and checked are when it was first and last looked at.
 	since, checked time.Time
+	// missing counts the jobs in a row that have not found a file.
+	missing int
 	// pausedUntil follows a failure.
 	pausedUntil time.Time
 	nextSweep   time.Time
@@ -129,7 +134,15 @@ func (t *table) noteUpkeep(err error) {
 	}
 
 	switch {
-	case err == nil, errors.Is(err, catalog.ErrConflict), errors.Is(err, context.Canceled):
+	case err == nil:
+		t.upkeep.missing = 0
+		return
+	case errors.Is(err, catalog.ErrConflict), errors.Is(err, context.Canceled):
+		return
+	case errors.Is(err, warehouse.ErrNotFound) && t.upkeep.missing < maxMissing:
+		// Another program has probably expired the snapshot that the job began with.
+		t.upkeep.missing++
+		t.isStale = true
 		return
 	case connect.IsRetriable(err):
 		t.env.Logger.Debug("the maintenance of a table waits for an outage", "table", t.name.String(), "error", err)
@@ -165,8 +178,12 @@ func (m *maintainer) plan(ctx context.Context, t *table, now time.Time) error {
 	}
 
 	r, err := planRewrite(ctx, t, now)
-	if err != nil || r == nil {
+	if err != nil {
 		return err
+	}
+	if r == nil {
+		t.upkeep.missing = 0
+		return nil
 	}
 
 	lease := m.pool.Lease(budget.TableMerges)

@@ -138,3 +138,27 @@ func TestARowIsRewrittenOnlyAFewTimes(t *testing.T) {
 		}
 	}
 }
+
+func TestMaintenanceWarnsOfAMissingFileOnlyIfItStaysMissing(t *testing.T) {
+	inBubble(t, 1, "delete", func(f *fixture) {
+		f.copyNumbers(1)
+		w, err := f.start()
+		f.must(err)
+
+		f.commitAsAnotherProgram(f.load(), snapshot.Update{KeepsRows: true})
+		(&simulation{fixture: f}).expireAsAnotherProgram()
+		w.maintain()
+		if len(f.warnings) > 0 {
+			f.Fatalf("the warnings are %q", f.warnings)
+		}
+
+		table := f.load()
+		f.must(table.Files.Delete(f.Context(), table.Metadata.Current().ManifestList))
+		for range maxMissing + 1 {
+			w.maintain()
+		}
+		if len(f.warnings) != 1 {
+			f.Errorf("the warnings are %q", f.warnings)
+		}
+	})
+}
