@@ -6,7 +6,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 
-def field(field_id, name, data_type, nullable=True):
+def field(field_id: int, name: str, data_type: pa.DataType, nullable: bool = True) -> pa.Field:
     return pa.field(name, data_type, nullable, {"PARQUET:field_id": str(field_id)})
 
 
