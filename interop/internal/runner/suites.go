@@ -130,7 +130,7 @@ var suites = []suite{
 		maySkip: []string{
 			"acl", "backup", "cluster", "cluster_recover", "cluster_restore", "connect", "connect_server", "group_history", "grow",
 			"local", "login", "mirror", "node", "node_balancer", "produce_ids", "queue", "queue_schedule", "records_avro_json",
-			"records_csv_schema", "schema", "scrub", "secure", "topic_erase",
+			"records_csv_schema", "schema", "scrub", "secure", "table", "topic_erase",
 			"topic_erase_kinds", "topic_grow", "topic_pending", "topic_restore",
 		},
 	},
