@@ -24,7 +24,7 @@ var (
 var listCommand = regexp.MustCompile("(?m)^\\| `(\\w+ list)\\b")
 
 // notAboutBrokers are the list commands that ask another server, or none.
-var notAboutBrokers = []string{"connect list", "schema list", "local list", "profile list"}
+var notAboutBrokers = []string{"connect list", "table list", "schema list", "local list", "profile list"}
 
 // listing is a command that shows something of the whole cluster.
 type listing struct {
