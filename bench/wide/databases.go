@@ -1,0 +1,120 @@
+package main
+
+import (
+	"database/sql"
+	"fmt"
+	"path/filepath"
+	"strconv"
+
+	_ "github.com/jackc/pgx/v5/stdlib"
+)
+
+// primaryKey ends the definition of a table that has one.
+const primaryKey = ", PRIMARY KEY (id)"
+
+var databaseRows = []row{
+	{
+		name: "jdbc/insert", target: 1.5,
+		ours: jdbcSink("", "insert.mode=insert", "pk.mode=none"),
+		peer: peer{"COPY FROM", copyFrom("")},
+	},
+	{
+		name: "jdbc/upsert", target: 2.5,
+		ours: jdbcSink(primaryKey, "insert.mode=upsert", "pk.mode=record_value", "pk.fields=id"),
+		peer: peer{"COPY FROM, with the key", copyFrom(primaryKey)},
+	},
+}
+
+// jdbcSink returns a side that writes the input's scalar columns into an empty table.
+func jdbcSink(key string, settings ...string) func(*trial) {
+	return func(t *trial) {
+		// Counting rows would take processor time from the sink, so it begins when the table has nearly its final size.
+		// COPY extends a table by up to 512 KiB more than it needs.
+		nearlyFull := t.queryNumber("SELECT pg_relation_size('"+t.fixture("table")+"')")*9/10 - 1<<20
+		isDone := func() bool {
+			return t.queryNumber("SELECT pg_relation_size('"+t.name+"')") >= nearlyFull &&
+				t.queryNumber("SELECT count(*) FROM "+t.name) >= t.records
+		}
+
+		t.newTable(key)
+		t.measureConnector(isDone, append(append(t.typedJSON(), settings...),
+			"connector.class=JdbcSink",
+			"connection.url="+jdbcURL(),
+			"table.name.format=$name",
+			"fields.whitelist="+joinColumns(t.scalars(), columnName),
+		)...)
+		t.checkTable()
+	}
+}
+
+func copyFrom(key string) func(*trial) {
+	return func(t *trial) {
+		t.newTable(key)
+		t.measure(t.prepareCopy(t.name))
+		t.checkTable()
+	}
+}
+
+func (t *trial) prepareCopy(table string) (run func()) {
+	return t.prepare(psql()+" -c", `\copy `+table+` FROM '$scalarCSV' (FORMAT csv, HEADER)`)
+}
+
+func (t *trial) copyInto(table string) { t.prepareCopy(table)() }
+
+// newTable creates the trial's own table.
+func (t *trial) newTable(key string) {
+	t.createTable(t.name, key)
+	t.cleanUp(func() { t.execute("DROP TABLE " + t.name) })
+
+	// Otherwise one trial would pay for writing the pages of another.
+	t.execute("CHECKPOINT")
+}
+
+func (t *trial) createTable(name, key string) {
+	t.execute(fmt.Sprintf("CREATE TABLE %s (%s%s) WITH (autovacuum_enabled = off)", name, joinColumns(t.scalars(), sqlColumn), key))
+}
+
+// checkTable checks that the trial's table has the input's scalar columns.
+func (t *trial) checkTable() {
+	columns := joinColumns(t.scalars(), func(c column) string { return c.name + "::text" })
+	t.run(psql()+" -c", "COPY (SELECT "+columns+" FROM $name) TO STDOUT (FORMAT csv, HEADER)")
+	prints(asCSV, sameScalars)(t)
+}
+
+func (t *trial) execute(statement string) {
+	_, err := t.postgres().ExecContext(t.ctx, statement)
+	t.must(err)
+}
+
+func (t *trial) queryNumber(query string) (n int) {
+	t.must(t.postgres().QueryRowContext(t.ctx, query).Scan(&n))
+	return n
+}
+
+// postgres returns the database, which it starts on first use.
+func (t *trial) postgres() *sql.DB {
+	if t.db != nil {
+		return t.db
+	}
+
+	if installed, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres"); installed == nil {
+		t.must(fmt.Errorf("PostgreSQL is %w", errNotInstalled))
+	}
+
+	db, err := sql.Open("pgx", postgresURL())
+	t.must(err)
+	t.db = db
+
+	t.startOther("postgres", func() bool { return db.PingContext(t.ctx) == nil },
+		"interop/internal/databases", "run", "postgres", filepath.Join(t.dir, "postgres"), strconv.Itoa(*port+postgresPort))
+
+	return db
+}
+
+func postgresURL() string { return "postgres://klamm:klamm-test@" + address(postgresPort) + "/klamm" }
+
+func jdbcURL() string {
+	return "jdbc:postgresql://" + address(postgresPort) + "/klamm?user=klamm&password=klamm-test"
+}
+
+func psql() string { return "psql -X -q " + postgresURL() }
