@@ -4,8 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
+	"slices"
 	"strings"
 	"time"
 )
@@ -13,12 +12,29 @@ import (
 // statusInterval is how often a trial asks whether its connector has failed.
 const statusInterval = time.Second
 
-// measureConnector times a connector in the node's worker, from its creation until isDone. The settings have the form
-// key=value, and may have variables.
+// measureConnector times a connector in the node's worker, from its creation until isDone.
 func (t *trial) measureConnector(isDone func() bool, settings ...string) {
+	t.measureUntil(t.prepareConnector(settings...), t.watchConnector(isDone))
+}
+
+// source returns a side that times a source connector until the trial's topic has the input, and then checks that.
+func source(check func(*trial), settings ...string) func(*trial) {
+	return func(t *trial) {
+		t.measureConnector(t.watchTopic(), settings...)
+		check(t)
+	}
+}
+
+// prepareConnector returns a function that creates the trial's connector. The settings have the form key=value, and may
+// have variables. If a key is repeated, the last value wins.
+func (t *trial) prepareConnector(settings ...string) (create func()) {
 	config := map[string]string{}
 	for _, setting := range settings {
 		key, value, _ := strings.Cut(setting, "=")
+		config[key] = value
+	}
+
+	for key, value := range config {
 		config[key] = t.expand(value)
 	}
 
@@ -26,11 +42,21 @@ func (t *trial) measureConnector(isDone func() bool, settings ...string) {
 	t.must(err)
 
 	t.awaitWorker()
-	create := func() { t.call("PUT", t.connectorURL()+"/config", "application/json", body) }
-	t.measureUntil(create, t.watchConnector(isDone))
+	return func() {
+		t.cleanUp(t.deleteConnectors)
+		t.call("PUT", url(connectPort)+"/connectors/"+t.name+"/config", "application/json", body)
+	}
 }
 
-func (t *trial) connectorURL() string { return url(connectPort) + "/connectors/" + t.name }
+// deleteConnectors deletes all connectors, whatever names they have been given.
+func (t *trial) deleteConnectors() {
+	var names []string
+	t.must(json.Unmarshal(t.call("GET", url(connectPort)+"/connectors", "", nil), &names))
+
+	for _, name := range names {
+		t.call("DELETE", url(connectPort)+"/connectors/"+name, "", nil)
+	}
+}
 
 func (t *trial) awaitWorker() {
 	t.await(func() bool {
@@ -39,15 +65,15 @@ func (t *trial) awaitWorker() {
 	})
 }
 
-// watchConnector returns isDone with a check that the trial's connector has not failed, and deletes it at the end.
+// watchConnector returns isDone with a check that the trial's connector has not failed.
 func (t *trial) watchConnector(isDone func() bool) func() bool {
-	t.cleanUp(func() { _, _ = t.request("DELETE", t.connectorURL(), "", nil) }) // it may have been refused
-
 	checked := time.Now()
 	return func() bool {
 		if time.Since(checked) > statusInterval {
 			checked = time.Now()
-			if status, _ := t.request("GET", t.connectorURL()+"/status", "", nil); bytes.Contains(status, []byte(`"FAILED"`)) {
+
+			status := t.call("GET", url(connectPort)+"/connectors?expand=status", "", nil)
+			if bytes.Contains(status, []byte(`"FAILED"`)) {
 				t.must(fmt.Errorf("the connector has failed: %.700s", status))
 			}
 		}
@@ -56,35 +82,8 @@ func (t *trial) watchConnector(isDone func() bool) func() bool {
 	}
 }
 
-// call returns the body of a successful response.
-func (t *trial) call(method, url, contentType string, body []byte) []byte {
-	response, err := t.request(method, url, contentType, body)
-	t.must(err)
-	return response
-}
-
-func (t *trial) request(method, url, contentType string, body []byte) ([]byte, error) {
-	request, err := http.NewRequestWithContext(t.ctx, method, url, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	request.Header.Set("Content-Type", contentType)
-
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-
-	data, err := io.ReadAll(response.Body)
-	if err == nil && response.StatusCode >= http.StatusMultipleChoices {
-		err = fmt.Errorf("%s %s: %s: %.500s", method, url, response.Status, data)
-	}
-	return data, err
-}
-
-// typedJSON returns the settings with which a sink reads the input's topic as records with a schema.
-func (t *trial) typedJSON() []string {
+// jsonTopic returns the settings with which a sink reads the input's JSON as records with a schema.
+func jsonTopic(t *trial) []string {
 	return []string{
 		"topics=$topic",
 		"key.converter=StringConverter",
@@ -92,3 +91,22 @@ func (t *trial) typedJSON() []string {
 		"value.converter.schema.content=" + connectSchema(t.schema()),
 	}
 }
+
+// avroTopic returns the settings with which a sink reads the input's Avro.
+func avroTopic(*trial) []string {
+	return []string{
+		"topics=$avro",
+		"key.converter=StringConverter",
+		"value.converter=AvroConverter",
+		"value.converter.schema.registry.url=" + url(registryPort),
+	}
+}
+
+// The converters of connectors whose records are text, and JSON without a schema.
+var (
+	plainText = []string{"key.converter=StringConverter", "value.converter=StringConverter"}
+	plainJSON = []string{"key.converter=StringConverter", "value.converter=JsonConverter", "value.converter.schemas.enable=false"}
+)
+
+// with returns the settings of a list and more.
+func with(settings []string, more ...string) []string { return slices.Concat(settings, more) }

@@ -3,8 +3,6 @@ package main
 import (
 	"database/sql"
 	"fmt"
-	"path/filepath"
-	"strconv"
 
 	_ "github.com/jackc/pgx/v5/stdlib"
 )
@@ -15,18 +13,32 @@ const primaryKey = ", PRIMARY KEY (id)"
 var databaseRows = []row{
 	{
 		name: "jdbc/insert", target: 1.5,
-		ours: jdbcSink("", "insert.mode=insert", "pk.mode=none"),
+		ours: jdbcSink(jsonTopic, "", "insert.mode=insert", "pk.mode=none"),
 		peer: peer{"COPY FROM", copyFrom("")},
 	},
 	{
 		name: "jdbc/upsert", target: 2.5,
-		ours: jdbcSink(primaryKey, "insert.mode=upsert", "pk.mode=record_value", "pk.fields=id"),
+		ours: jdbcSink(jsonTopic, primaryKey, "insert.mode=upsert", "pk.mode=record_value", "pk.fields=id"),
 		peer: peer{"COPY FROM, with the key", copyFrom(primaryKey)},
+	},
+	{
+		name: "jdbc/avro",
+		ours: jdbcSink(avroTopic, "", "insert.mode=insert", "pk.mode=none"),
+		peer: peer{"COPY FROM", copyFrom("")},
+	},
+	{
+		name: "jdbc/source",
+		ours: jdbcSource,
+		peer: postgresToJSON,
 	},
 }
 
+var postgresToJSON = peer{"psql, rows as JSON", func(t *trial) {
+	command(psql()+" -At -c", prints(asJSON, sameScalars), "SELECT to_json(t) FROM $table AS t")(t)
+}}
+
 // jdbcSink returns a side that writes the input's scalar columns into an empty table.
-func jdbcSink(key string, settings ...string) func(*trial) {
+func jdbcSink(topic func(*trial) []string, key string, settings ...string) func(*trial) {
 	return func(t *trial) {
 		// Counting rows would take processor time from the sink, so it begins when the table has nearly its final size.
 		// COPY extends a table by up to 512 KiB more than it needs.
@@ -37,7 +49,7 @@ func jdbcSink(key string, settings ...string) func(*trial) {
 		}
 
 		t.newTable(key)
-		t.measureConnector(isDone, append(append(t.typedJSON(), settings...),
+		t.measureConnector(isDone, with(with(topic(t), settings...),
 			"connector.class=JdbcSink",
 			"connection.url="+jdbcURL(),
 			"table.name.format=$name",
@@ -45,6 +57,17 @@ func jdbcSink(key string, settings ...string) func(*trial) {
 		)...)
 		t.checkTable()
 	}
+}
+
+func jdbcSource(t *trial) {
+	source(writes(asJSON, sameScalars), with(plainJSON,
+		"connector.class=JdbcSource",
+		"connection.url="+jdbcURL(),
+		"query=SELECT * FROM $table",
+		"mode=incrementing",
+		"incrementing.column.name=id",
+		"topic.prefix=$new",
+	)...)(t)
 }
 
 func copyFrom(key string) func(*trial) {
@@ -91,24 +114,23 @@ func (t *trial) queryNumber(query string) (n int) {
 	return n
 }
 
-// postgres returns the database, which it starts on first use.
 func (t *trial) postgres() *sql.DB {
-	if t.db != nil {
-		return t.db
+	return t.database("postgres", postgresPort, "/usr/lib/postgresql/*/bin/postgres", "pgx", postgresURL())
+}
+
+// database returns a client of a server, which it starts on first use.
+func (t *trial) database(name string, offset int, installed, driver, url string) *sql.DB {
+	if t.databases[name] == nil {
+		t.startOther("interop/internal/databases", name, offset, installed)
+
+		db, err := sql.Open(driver, url)
+		t.must(err)
+		t.databases[name] = db
+
+		t.await(func() bool { return db.PingContext(t.ctx) == nil })
 	}
 
-	if installed, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres"); installed == nil {
-		t.must(fmt.Errorf("PostgreSQL is %w", errNotInstalled))
-	}
-
-	db, err := sql.Open("pgx", postgresURL())
-	t.must(err)
-	t.db = db
-
-	t.startOther("postgres", func() bool { return db.PingContext(t.ctx) == nil },
-		"interop/internal/databases", "run", "postgres", filepath.Join(t.dir, "postgres"), strconv.Itoa(*port+postgresPort))
-
-	return db
+	return t.databases[name]
 }
 
 func postgresURL() string { return "postgres://klamm:klamm-test@" + address(postgresPort) + "/klamm" }
@@ -117,4 +139,4 @@ func jdbcURL() string {
 	return "jdbc:postgresql://" + address(postgresPort) + "/klamm?user=klamm&password=klamm-test"
 }
 
-func psql() string { return "psql -X -q " + postgresURL() }
+func psql() string { return "psql -X -q -v ON_ERROR_STOP=1 " + postgresURL() }

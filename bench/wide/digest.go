@@ -21,7 +21,9 @@ type digest struct {
 
 var digestSeed = maphash.MakeSeed()
 
-func (d digest) String() string { return fmt.Sprintf("%d records with the digest %016x", d.count, d.sum) }
+func (d digest) String() string {
+	return fmt.Sprintf("%d records with the digest %016x", d.count, d.sum)
+}
 
 // addBytes adds a record of which every byte counts.
 func (d *digest) addBytes(b []byte) { d.add(maphash.Bytes(digestSeed, b)) }
@@ -76,6 +78,36 @@ func asLines(data []byte) (d digest, _ error) {
 		d.addBytes(bytes.TrimSuffix(line, []byte("\n")))
 	}
 	return d, nil
+}
+
+// asEvents takes the data of each server-sent event that has no name.
+func asEvents(f format) format {
+	return func(stream []byte) (digest, error) {
+		var records []byte
+		for event := range bytes.SplitSeq(stream, []byte("\n\n")) {
+			if head, data, _ := bytes.Cut(event, []byte("data: ")); !bytes.Contains(head, []byte("event: ")) {
+				records = append(append(records, data...), '\n')
+			}
+		}
+		return f(records)
+	}
+}
+
+// inColumn returns the format of CSV that has a record in one column.
+func inColumn(name string, inner format) format {
+	return func(data []byte) (digest, error) {
+		rows, err := csv.NewReader(bytes.NewReader(bytes.TrimPrefix(data, []byte("\uFEFF")))).ReadAll()
+		if err != nil || len(rows) == 0 || !slices.Contains(rows[0], name) {
+			return digest{}, errors.Join(err, fmt.Errorf("the CSV has no column %s", name))
+		}
+
+		var records []byte
+		column := slices.Index(rows[0], name)
+		for _, cells := range rows[1:] {
+			records = append(append(records, cells[column]...), '\n')
+		}
+		return inner(records)
+	}
 }
 
 // asCSV takes the fields of each row below the header.

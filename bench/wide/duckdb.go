@@ -3,28 +3,22 @@ package main
 import (
 	_ "embed"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 )
 
 //go:embed duckdb_timer.py
 var duckDBTimer string
 
-// duckDB returns a side that writes the rows of a query into a file with the options of COPY. It times only that
-// statement, and not the start of Python.
+var (
+	duckDBToJSON    = peer{"DuckDB, JSON to JSON", duckDB("FROM read_ndjson('$lines')", "FORMAT json", asJSON, sameFields)}
+	duckDBToParquet = toParquet("DuckDB, JSON to Parquet", "FROM read_ndjson('$lines')", sameFields)
+)
+
+// duckDB returns a side that writes the rows of a query into a file, with the options of COPY.
 func duckDB(query, options string, f format, want expectation) func(*trial) {
 	return func(t *trial) {
-		t.require(*python)
-
-		path := filepath.Join(t.dir, t.name)
-		defer os.Remove(path)
-
-		t.run("", *python, "-c", duckDBTimer, fmt.Sprintf("COPY (%s) TO '%s' (%s)", query, path, options))
-		_, err := fmt.Sscan(string(t.readFile(t.output())), &t.cost.wall, &t.cost.cpu)
-		t.must(err)
-
-		t.expect(t.readFile(path), f, want)
+		t.cost = t.runDuckDB(*python, fmt.Sprintf("COPY (%s) TO '$dir/rows' (%s)", query, options))
+		t.expect(t.readFile(t.expand("$dir/rows")), f, want)
 	}
 }
 
@@ -40,8 +34,26 @@ func duckDBToCSV(t *trial) {
 	duckDB("SELECT "+columns+" FROM read_ndjson('$lines')", "FORMAT csv", asCSV, sameFields)(t)
 }
 
-// defaultPython returns the interpreter that the suite interop/sql/duckdb installs.
-func defaultPython() string {
-	cache, _ := os.UserCacheDir() // without one, the rows are skipped
-	return filepath.Join(cache, "klamm-interop", "duckdb-venv", "bin", "python")
+// toParquet returns a peer that writes the rows of a query into a Parquet file.
+func toParquet(name, query string, want expectation) peer {
+	return peer{name, func(t *trial) {
+		t.cost = t.runDuckDB(*python, "COPY ("+query+") TO '$dir/rows.parquet'")
+		t.checkRows(*python, "'$dir/rows.parquet'", want)
+	}}
+}
+
+// checkRows checks the input's columns in something that DuckDB can read.
+func (t *trial) checkRows(python, source string, want expectation, extensions ...string) {
+	query := "SELECT " + joinColumns(t.columns, columnName) + " FROM " + source
+	t.runDuckDB(python, "COPY ("+query+") TO '$dir/rows' (FORMAT json)", extensions...)
+	t.expect(t.readFile(t.expand("$dir/rows")), asJSON, want)
+}
+
+// runDuckDB returns the cost of only the statement, without the start of Python.
+func (t *trial) runDuckDB(python, statement string, extensions ...string) (c cost) {
+	t.run("", append([]string{python, "-c", duckDBTimer, statement}, extensions...)...)
+
+	_, err := fmt.Sscan(string(t.readFile(t.output())), &c.wall, &c.cpu)
+	t.must(err)
+	return c
 }

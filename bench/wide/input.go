@@ -4,9 +4,8 @@ import (
 	"bufio"
 	"encoding/csv"
 	"fmt"
+	"io"
 	"iter"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -21,6 +20,8 @@ type input struct {
 	// fixtures and digests cache what has been made and computed, by name.
 	fixtures map[string]string
 	digests  map[string]digest
+	// shorter caches what atMost returns.
+	shorter map[int]*input
 }
 
 func newInput(shape string, records int) *input {
@@ -31,7 +32,20 @@ func newInput(shape string, records int) *input {
 		columns:  newGenerator(shape, records, *seed).columns,
 		fixtures: map[string]string{},
 		digests:  map[string]digest{},
+		shorter:  map[int]*input{},
 	}
+}
+
+// atMost returns the input, or one of the same shape with fewer records. A limit of 0 is none.
+func (in *input) atMost(limit int) *input {
+	if limit == 0 || in.records <= limit {
+		return in
+	}
+
+	if in.shorter[limit] == nil {
+		in.shorter[limit] = newInput(in.shape, limit)
+	}
+	return in.shorter[limit]
 }
 
 // all yields each record as JSON and as cells.
@@ -57,13 +71,17 @@ func (in *input) schema() column { return column{name: "row", kind: record, fiel
 // writeFile writes the input in the form with a name, and reports whether there is such a form.
 func (in *input) writeFile(w *bufio.Writer, name string) bool {
 	switch name {
-	case "lines", "one":
+	case "lines":
 		for value := range in.all() {
 			fmt.Fprintf(w, "%s\n", value)
-			if name == "one" {
-				break
-			}
 		}
+
+	case "one":
+		var last []byte
+		for value := range in.all() {
+			last = value
+		}
+		fmt.Fprintf(w, "%s\n", last)
 
 	case "keyed":
 		for value, cells := range in.all() {
@@ -89,6 +107,9 @@ func (in *input) writeFile(w *bufio.Writer, name string) bool {
 			fmt.Fprintf(w, `{"name":%q,"segment":%q}`+"\n", customerName(n), words[n%len(words)])
 		}
 
+	case "inserts":
+		in.writeInserts(w)
+
 	case "avroSchema":
 		fmt.Fprintln(w, avroSchema(in.schema()))
 
@@ -110,77 +131,29 @@ func (in *input) writeCSV(w *bufio.Writer, columns []column) {
 	}
 }
 
-// fixture returns the path or the name of a form of the input, which it makes on first use.
-func (t *trial) fixture(name string) string {
-	if made, ok := t.fixtures[name]; ok {
-		return made
-	}
+// writeInserts writes statements that insert the scalar columns into the table TARGET, 1,000 rows in each.
+func (in *input) writeInserts(w io.Writer) {
+	columns, count := in.scalars(), 0
 
-	made := t.input.name + "_" + strings.ToLower(name)
-	switch name {
-	case "topic":
-		t.createTopic(made)
-		t.run(`klamm produce --file $keyed -f %k\t%v\n`, made)
-
-	case "customers":
-		t.createTopic(made)
-		t.run("klamm produce --file $customerLines", made)
-
-	case "avro":
-		t.createTopic(made)
-		t.run("klamm schema create", made+"-value", "$avroSchema")
-		t.run(`klamm produce --file $keyed -f %k\t%v\n --encode`, made)
-
-	case "export":
-		made = filepath.Join(t.dir, made)
-		t.run("klamm topic export $topic --file", made)
-
-	case "binaryExport":
-		made = filepath.Join(t.dir, made)
-		t.run("klamm topic export $topic --binary --file", made)
-
-	case "table":
-		t.createTable(made, primaryKey)
-		t.copyInto(made)
-
-	default:
-		made = filepath.Join(t.dir, made)
-		t.createFile(made, name)
-	}
-
-	t.fixtures[name] = made
-	return made
-}
-
-func (t *trial) createFile(path, name string) {
-	file, err := os.Create(path)
-	t.must(err)
-	defer file.Close()
-
-	w := bufio.NewWriterSize(file, 1<<20)
-	if !t.writeFile(w, name) {
-		panic("wide: there is no fixture " + name)
-	}
-	t.must(w.Flush())
-	t.must(file.Sync()) // or the kernel would write it during a measurement
-}
-
-// An expectation returns the digest that a result must have.
-type expectation func(t *trial) digest
-
-var (
-	sameLines   = fileDigest("lines", asLines)
-	sameKeyed   = fileDigest("keyed", asLines)
-	sameFields  = fileDigest("csv", asCSV)
-	sameScalars = fileDigest("scalarCSV", asCSV)
-	firstLine   = fileDigest("one", asLines)
-)
-
-func fileDigest(fixture string, f format) expectation {
-	return func(t *trial) digest {
-		if _, ok := t.digests[fixture]; !ok {
-			t.digests[fixture] = t.digest(f, t.readFile(t.fixture(fixture)))
+	for _, cells := range in.all() {
+		for i, c := range columns {
+			switch {
+			case cells[i] == "":
+				cells[i] = "NULL"
+			case c.kind == text:
+				cells[i] = "'" + strings.ReplaceAll(cells[i], "'", "''") + "'"
+			}
 		}
-		return t.digests[fixture]
+
+		before, after := "", ","
+		if count%1000 == 0 {
+			before = "INSERT INTO TARGET VALUES "
+		}
+
+		count++
+		if count%1000 == 0 || count == in.records {
+			after = ";"
+		}
+		fmt.Fprintf(w, "%s(%s)%s\n", before, strings.Join(cells[:len(columns)], ","), after)
 	}
 }

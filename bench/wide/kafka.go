@@ -1,6 +1,9 @@
 package main
 
 import (
+	"context"
+	"sync/atomic"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -20,24 +23,24 @@ func (t *trial) createTopic(name string) {
 func (t *trial) newTopic() string {
 	if !t.hasTopic {
 		t.hasTopic = true
-		t.createTopic(t.name)
-		t.deleteAtEnd(t.name)
+		t.createTopic(t.topic)
+		t.deleteAtEnd(t.topic)
 	}
-	return t.name
+	return t.topic
 }
 
 func (t *trial) deleteAtEnd(topic string) {
 	t.cleanUp(func() { _, _ = t.admin.DeleteTopics(t.ctx, topic) }) // the trial may have failed before it existed
 }
 
-// readTopic returns the committed records of a topic, each as appendRecord writes it and on a line of its own.
-func (t *trial) readTopic(broker, topic string, appendRecord func([]byte, *kgo.Record) []byte) (lines []byte) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.ConsumeTopics(topic),
+// readTopic returns the committed records of the trial's topic, each as appendRecord writes it and on a line of its own.
+func (t *trial) readTopic(appendRecord func([]byte, *kgo.Record) []byte) (lines []byte) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(t.broker), kgo.ConsumeTopics(t.topic),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
 	t.must(err)
 	defer client.Close()
 
-	ends, err := kadm.NewClient(client).ListEndOffsets(t.ctx, topic)
+	ends, err := t.admin.ListEndOffsets(t.ctx, t.topic)
 	t.must(err)
 	t.must(ends.Error())
 
@@ -65,6 +68,24 @@ func (t *trial) readTopic(broker, topic string, appendRecord func([]byte, *kgo.R
 	return lines
 }
 
+// watchTopic consumes the trial's topic. It returns a function that reports whether as many records have been committed
+// as the input has. Offsets cannot tell that, because the markers of transactions have offsets too.
+func (t *trial) watchTopic() (isFull func() bool) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(t.broker), kgo.ConsumeTopics(t.newTopic()),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	t.must(err)
+
+	var count atomic.Int64
+	t.background(func(ctx context.Context) {
+		defer client.Close()
+		for ctx.Err() == nil {
+			count.Add(int64(client.PollFetches(ctx).NumRecords()))
+		}
+	})
+
+	return func() bool { return count.Load() >= int64(t.records) }
+}
+
 func appendValue(b []byte, r *kgo.Record) []byte { return append(b, r.Value...) }
 
 func appendKeyed(b []byte, r *kgo.Record) []byte {
@@ -73,10 +94,10 @@ func appendKeyed(b []byte, r *kgo.Record) []byte {
 
 // writes returns a check of the values in the trial's topic.
 func writes(f format, want expectation) func(*trial) {
-	return func(t *trial) { t.expect(t.readTopic(address(brokerPort), t.name, appendValue), f, want) }
+	return func(t *trial) { t.expect(t.readTopic(appendValue), f, want) }
 }
 
 // writesKeyed checks that the trial's topic has the input's keys and values.
 func writesKeyed(t *trial) {
-	t.expect(t.readTopic(address(brokerPort), t.name, appendKeyed), asLines, sameKeyed)
+	t.expect(t.readTopic(appendKeyed), asLines, sameKeyed)
 }

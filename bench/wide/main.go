@@ -24,8 +24,11 @@ const smallRecords = 100
 
 var (
 	klamm  = flag.String("klamm", "./klamm", "the klamm binary")
-	python = flag.String("python", defaultPython(), "an interpreter with the package duckdb")
+	python = flag.String("python", cached("klamm-interop/duckdb-venv/bin/python"), "an interpreter with the package duckdb")
 	port   = flag.Int("port", 28000, fmt.Sprintf("the first of %d free ports", portCount))
+
+	tablesPython = flag.String("tables-python", cached("klamm-interop/tables-venv/bin/python"),
+		"an interpreter with duckdb and its extensions avro and iceberg, which checks Iceberg tables")
 
 	shapes     = flag.String("shapes", "orders", "the inputs, with commas: "+strings.Join(shapeNames, ", ")+"; or all")
 	sizes      = flag.String("sizes", "small,large", "small, large, or both with a comma")
@@ -43,8 +46,10 @@ type row struct {
 	name string
 	// target is the highest ratio of Klamm's time to the peer's that the project aims at, or 0.
 	target float64
-	ours   func(*trial)
-	peer   peer
+	// maxRecords, if not 0, shortens the input of a job that takes a process, a request or a round trip for few records.
+	maxRecords int
+	ours       func(*trial)
+	peer       peer
 }
 
 // peer is the side that Klamm is compared with.
@@ -53,7 +58,10 @@ type peer struct {
 	run  func(*trial)
 }
 
-func allRows() []row { return slices.Concat(commandRows, sqlRows, databaseRows) }
+func allRows() []row {
+	return slices.Concat(commandRows, topicRows, queueRows, clusterRows, sqlRows, httpRows,
+		databaseRows, captureRows, logRows, storageRows, endpointRows, messagingRows)
+}
 
 func main() {
 	flag.Parse()
@@ -87,7 +95,7 @@ func run() error {
 	}
 	defer os.RemoveAll(dir)
 
-	s := &servers{dir: dir}
+	s := newServers(dir)
 	defer s.stop()
 	if err := s.start(ctx); err != nil {
 		return err
@@ -102,7 +110,7 @@ func measureAll(ctx context.Context, s *servers, rows []row, inputs []*input) er
 	var results []result
 	for _, in := range inputs {
 		for _, r := range rows {
-			outcome := measureRow(ctx, s, r, in)
+			outcome := measureRow(ctx, s, r, in.atMost(r.maxRecords))
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}

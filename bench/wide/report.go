@@ -53,10 +53,11 @@ func (r result) String() string {
 		milliseconds(r.ours.cpu), milliseconds(r.theirs.cpu), r.row.peer.name)
 }
 
-// printSummary prints the results again, the largest inputs and the worst ratios first.
+// printSummary prints the results again, the large inputs and the worst ratios first.
 func printSummary(results []result) {
+	size := func(r result) int { return min(r.input.records, smallRecords+1) }
 	slices.SortStableFunc(results, func(a, b result) int {
-		return cmp.Or(cmp.Compare(b.input.records, a.input.records), cmp.Compare(b.ratio(), a.ratio()))
+		return cmp.Or(cmp.Compare(size(b), size(a)), cmp.Compare(b.ratio(), a.ratio()))
 	})
 
 	fmt.Printf("\nBy ratio:\n\n%s\n", header)

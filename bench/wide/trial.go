@@ -28,10 +28,14 @@ type cost struct{ wall, cpu time.Duration }
 type trial struct {
 	*servers
 	*input
+	// node gets the trial's commands and topics.
+	*node
 
 	ctx context.Context
 	// name is unique, and fits a topic, a table, a group or a connector.
 	name string
+	// topic is the one that gets the trial's result. It is the name, unless a connector chooses its own.
+	topic string
 	// agreed is the first result of the row's trials, for the rows that compare the two sides.
 	agreed *digest
 
@@ -49,7 +53,8 @@ func runTrial(ctx context.Context, s *servers, in *input, agreed *digest, run fu
 	defer cancel()
 
 	s.trials++
-	t := &trial{servers: s, input: in, ctx: ctx, name: fmt.Sprint("trial_", s.trials), agreed: agreed}
+	name := fmt.Sprint("trial_", s.trials)
+	t := &trial{servers: s, input: in, node: s.nodes[0], ctx: ctx, name: name, topic: name, agreed: agreed}
 
 	var wg sync.WaitGroup
 	wg.Go(func() { run(t) })
@@ -80,6 +85,19 @@ func (t *trial) must(err error) {
 }
 
 func (t *trial) cleanUp(f func()) { t.cleanups = append(t.cleanups, f) }
+
+// background runs f until the trial ends.
+func (t *trial) background(f func(ctx context.Context)) {
+	ctx, cancel := context.WithCancel(t.ctx)
+
+	var wg sync.WaitGroup
+	wg.Go(func() { f(ctx) })
+
+	t.cleanUp(func() {
+		cancel()
+		wg.Wait()
+	})
+}
 
 // measure times f.
 func (t *trial) measure(f func()) {
@@ -114,8 +132,8 @@ func (t *trial) await(holds func() bool) time.Duration {
 
 func (t *trial) cpuTime() time.Duration {
 	total := t.commandCPU
-	for _, node := range t.nodes {
-		ran, _, err := usage.Scheduling(node.Pid())
+	for _, n := range t.nodes {
+		ran, _, err := usage.Scheduling(n.process.Pid())
 		t.must(err)
 		total += ran
 	}
@@ -125,8 +143,9 @@ func (t *trial) cpuTime() time.Duration {
 // expand replaces the variables in a text:
 //
 //	$name     a name that nothing has yet
-//	$new      that name, as an empty topic
+//	$new      the trial's own topic, which is empty
 //	$out      the file that gets the output of commands
+//	$dir      a directory for the trial's other files
 //	$records  the size of the input
 //	$broker   the broker's address
 //
@@ -140,10 +159,12 @@ func (t *trial) expand(text string) string {
 			return t.newTopic()
 		case "out":
 			return t.output()
+		case "dir":
+			return t.scratchDir()
 		case "records":
 			return strconv.Itoa(t.records)
 		case "broker":
-			return address(brokerPort)
+			return t.broker
 		default:
 			return t.fixture(variable)
 		}
@@ -152,12 +173,24 @@ func (t *trial) expand(text string) string {
 
 func (t *trial) output() string { return filepath.Join(t.dir, "output") }
 
+func (t *trial) scratchDir() string {
+	dir := filepath.Join(t.dir, t.name)
+	t.must(os.MkdirAll(dir, 0o700))
+	t.cleanUp(func() { t.must(os.RemoveAll(dir)) })
+	return dir
+}
+
 // prepare expands the words of a line and further arguments, which may have spaces. It returns a function that runs them
-// as a command, with its output in the file $out.
+// as a command, with its output in the file $out. A last argument of the form <FILE is its input.
 func (t *trial) prepare(line string, more ...string) (run func()) {
 	args := append(strings.Fields(line), more...)
 	for i, arg := range args {
 		args[i] = t.expand(arg)
+	}
+
+	stdin := os.DevNull
+	if path, ok := strings.CutPrefix(args[len(args)-1], "<"); ok {
+		stdin, args = path, args[:len(args)-1]
 	}
 
 	if args[0] == "klamm" {
@@ -169,6 +202,10 @@ func (t *trial) prepare(line string, more ...string) (run func()) {
 	_ = os.Remove(t.output())
 
 	return func() {
+		input, err := os.Open(stdin)
+		t.must(err)
+		defer input.Close()
+
 		output, err := os.Create(t.output())
 		t.must(err)
 		defer output.Close()
@@ -176,6 +213,7 @@ func (t *trial) prepare(line string, more ...string) (run func()) {
 		var messages bytes.Buffer
 		cmd := exec.CommandContext(t.ctx, args[0], args[1:]...)
 		cmd.Env = append(os.Environ(), t.environment()...)
+		cmd.Stdin = input
 		cmd.Stdout = output
 		cmd.Stderr = &messages
 
