@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"runtime/debug"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -56,6 +57,11 @@ type hurried struct {
 	err      error
 	awaiting bool
 	first    [1]byte
+
+	// writing guards sealed. A sender also holds it while it sends what it has collected, because the reader's goroutine writes
+	// TLS records too, such as the answer to a key update, and all must leave in the order in which they were encrypted.
+	writing sync.Mutex
+	sealed  []byte // encrypted records that a sender collects; nil if none does
 }
 
 // notYet is the error of Read if nothing has arrived. It is temporary, or TLS would give up.
@@ -82,8 +88,21 @@ func (h *hurried) Read(p []byte) (int, error) {
 	return h.n, h.err
 }
 
-// Write writes to the connection.
-func (h *hurried) Write(p []byte) (int, error) { return h.stream.Write(p) }
+// Write writes to the connection, or adds to what a sender collects.
+func (h *hurried) Write(p []byte) (int, error) {
+	if !h.closing.Load() {
+		h.writing.Lock()
+	} else if !h.writing.TryLock() { // a sender may be waiting for a client that does not read
+		return 0, net.ErrClosed
+	}
+	defer h.writing.Unlock()
+
+	if h.sealed == nil {
+		return h.stream.Write(p)
+	}
+	h.sealed = append(h.sealed, p...)
+	return len(p), nil
+}
 
 // await waits until there is something to read.
 func (h *hurried) await() error {

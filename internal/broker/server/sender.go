@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"net"
 
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -29,6 +30,8 @@ type sender struct {
 	sent int64           // bytes written since the last begin
 	host *conn           // the connection whose reader this goroutine is; nil if it is no reader
 	sys  sysSender
+
+	sealed [1][]byte // what TLS has made of some pieces, while it is sent
 }
 
 // begin makes the sender write to a connection.
@@ -175,16 +178,19 @@ func (o *sender) write(more bool) error {
 	if len(o.iov) == 0 {
 		return nil
 	}
-	err := o.writeAll(more)
-	o.drop()
-	return err
+	defer o.drop()
+
+	if o.c.under != nil {
+		return o.writeSealed()
+	}
+	return o.writeAll(o.c.nc, o.c.raw, o.iov, more)
 }
 
 // writeEach sends each piece with a write of its own.
-func (o *sender) writeEach() error {
+func (o *sender) writeEach(nc net.Conn, pieces [][]byte) error {
 	o.stall()
-	for _, b := range o.iov {
-		n, err := o.c.nc.Write(b)
+	for _, b := range pieces {
+		n, err := nc.Write(b)
 		o.wrote(n)
 		if err != nil {
 			return err

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"runtime"
 	"syscall"
@@ -31,10 +32,10 @@ const mostSpliced = 4 << 20
 
 func (o *sender) canSplice() bool { return o.c.raw != nil }
 
-// writeAll sends the pieces together.
-func (o *sender) writeAll(more bool) error {
-	if o.c.raw == nil || !quiet && len(o.iov) == 1 && !more {
-		return o.writeEach()
+// writeAll sends pieces together. raw is nil unless nc is a socket.
+func (o *sender) writeAll(nc net.Conn, raw syscall.RawConn, pieces [][]byte, more bool) error {
+	if raw == nil || !quiet && len(pieces) == 1 && !more {
+		return o.writeEach(nc, pieces)
 	}
 	s := &o.sys
 	if s.sendmsg == nil {
@@ -42,7 +43,7 @@ func (o *sender) writeAll(more bool) error {
 	}
 	s.iovecs = s.iovecs[:0]
 	left := 0
-	for _, b := range o.iov {
+	for _, b := range pieces {
 		v := unix.Iovec{Base: &b[0]}
 		v.SetLen(len(b))
 		s.iovecs = append(s.iovecs, v)
@@ -55,8 +56,8 @@ func (o *sender) writeAll(more bool) error {
 	s.msg = unix.Msghdr{}
 	s.msg.Iov = &s.iovecs[0]
 	s.msg.SetIovlen(len(s.iovecs))
-	err := o.c.raw.Write(s.sendmsg)
-	runtime.KeepAlive(o.iov)
+	err := raw.Write(s.sendmsg)
+	runtime.KeepAlive(pieces)
 	s.msg = unix.Msghdr{}
 	clear(s.iovecs)
 	if err == nil {

@@ -4,6 +4,7 @@ package server
 
 import (
 	"net"
+	"syscall"
 
 	"github.com/klamm/klamm/internal/storage/disk"
 )
@@ -13,14 +14,14 @@ type sysSender struct{}
 
 func (o *sender) canSplice() bool { return false }
 
-// writeAll sends the pieces together if the system can.
-func (o *sender) writeAll(bool) error {
-	if o.c.raw == nil || len(o.iov) == 1 {
-		return o.writeEach()
+// writeAll sends pieces together if the system can. raw is nil unless nc is a socket.
+func (o *sender) writeAll(nc net.Conn, raw syscall.RawConn, pieces [][]byte, _ bool) error {
+	if raw == nil || len(pieces) == 1 {
+		return o.writeEach(nc, pieces)
 	}
 	o.stall()
-	v := net.Buffers(o.iov)
-	n, err := v.WriteTo(o.c.nc)
+	v := net.Buffers(pieces)
+	n, err := v.WriteTo(nc)
 	o.wrote(int(n))
 	return err
 }

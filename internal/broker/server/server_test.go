@@ -149,7 +149,11 @@ func TestFramesOfAllSizes(t *testing.T) {
 }
 
 func TestRangesArriveByteForByte(t *testing.T) {
-	r := start(t, nil)
+	t.Run("plain", func(t *testing.T) { rangesArrive(t, start(t, nil)) })
+	t.Run("TLS", func(t *testing.T) { rangesArrive(t, start(t, secure(true))) })
+}
+
+func rangesArrive(t *testing.T, r *rig) {
 	r.toys.fill(t, 8<<20)
 	files := map[string]func(){
 		"descriptor": func() {},
@@ -197,7 +201,11 @@ func TestRangesArriveByteForByte(t *testing.T) {
 }
 
 func TestManyPiecesInOneReply(t *testing.T) {
-	r := start(t, nil)
+	t.Run("plain", func(t *testing.T) { manyPiecesArrive(t, start(t, nil)) })
+	t.Run("TLS", func(t *testing.T) { manyPiecesArrive(t, start(t, secure(true))) })
+}
+
+func manyPiecesArrive(t *testing.T, r *rig) {
 	r.toys.fill(t, 1<<20)
 	c := r.dial()
 	var body, answer []byte
