@@ -1,11 +1,16 @@
 package replica
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/broker/isr"
 	"github.com/klamm/klamm/internal/foundation/code"
@@ -172,6 +177,31 @@ func TestAppendCompressesAnew(t *testing.T) {
 		equal(t, b.Codec(), record.LZ4)
 		rest = after
 	}
+}
+
+func TestConsumersGetNoWrongChecksumOfLZ4(t *testing.T) {
+	b := startBroker(t)
+	b.topic("t", 1, 1, sole)
+	p := b.get("t", 0)
+
+	var sent kmsg.RecordBatch
+	must(t, sent.ReadFrom(batch(record.BuilderOptions{}, "a", "b")))
+	compressor, err := kgo.DefaultCompressor(kgo.Lz4Compression())
+	must(t, err)
+
+	frame, _ := compressor.Compress(new(bytes.Buffer), sent.Records)
+	frame[len(frame)-1]++
+	sent.Length += int32(len(frame) - len(sent.Records))
+	sent.Attributes, sent.Records = int16(record.LZ4), frame
+	wrong := record.Batch(sent.AppendTo(nil))
+	wrong.Seal()
+
+	e := []*Produced{{Records: slices.Clone(wrong)}, {Records: slices.Concat(wrong, wrong), Multi: true}}
+	must(t, p.Append(e, plain()))
+	must(t, e[0].Entry.Err)
+	equal(t, e[0].Converted, false)
+	holds(t, e[1].Entry.Err, code.InvalidRecord)
+	same(t, values(t, p, ReadQuery{}), []string{"a", "b"})
 }
 
 func TestAppendSaysWhetherItConverted(t *testing.T) {

@@ -88,6 +88,10 @@ func (v *validator) prepareBatches(e *Produced, opts *commitlog.Options, o *Appe
 		if err := b.Validate(record.FromClient); err != nil {
 			return err
 		}
+		if len(b) == len(e.Records) { // among other batches, it would leave a gap
+			b = b.DropContentChecksum()
+			rest, e.Records, e.Entry.Records = b, b, b
+		}
 		out, refused, err := record.Apply(b, &rules, v.codecs)
 		if err != nil {
 			e.RecordErrors = refused

@@ -63,32 +63,11 @@ func unlz4Frame(o *output, src []byte, magic int8) (rest []byte, err error) {
 		}
 		return src[8+n:], nil
 	}
-	if m != lz4Magic {
-		return nil, errLZ4Magic
+	h, src, err := readLZ4Header(src, magic)
+	if err != nil {
+		return nil, err
 	}
-	frame := src
-	flags, size := src[4], src[5]
-	if flags&lz4VersionMask != lz4Version1 || flags&(lz4Reserved|lz4Dictionary) != 0 || size&0x8f != 0 || size>>4 < 4 {
-		return nil, errLZ4Header
-	}
-	maxBlock := 1 << (8 + 2*int(size>>4)) // 4 to 7: 64 KiB, 256 KiB, 1 MiB, 4 MiB
-	src = src[6:]
-	var contentSize uint64 // 0 if it is unknown
-	if flags&lz4ContentSize != 0 {
-		if len(src) < 8 {
-			return nil, errLZ4Short
-		}
-		contentSize = le.Uint64(src)
-		src = src[8:]
-	}
-	if len(src) < 1 {
-		return nil, errLZ4Short
-	}
-	header := frame[4 : len(frame)-len(src)]
-	if magic >= 1 && src[0] != byte(xxh32(header)>>8) {
-		return nil, errLZ4Sum
-	}
-	src = src[1:]
+	flags, maxBlock, contentSize := h.flags, h.maxBlock, h.contentSize
 	start := len(o.b)
 	for {
 		if len(src) < 4 {
@@ -138,6 +117,48 @@ func unlz4Frame(o *output, src []byte, magic int8) (rest []byte, err error) {
 	}
 	return src, nil
 }
+
+// lz4Header is the beginning of a frame.
+type lz4Header struct {
+	flags       byte
+	maxBlock    int
+	contentSize uint64 // 0 if it is unknown
+	descriptor  []byte // what the header's checksum covers; that byte follows
+}
+
+// readLZ4Header returns the header of the frame that src begins with, and what follows it.
+func readLZ4Header(src []byte, magic int8) (h lz4Header, rest []byte, err error) {
+	le := binary.LittleEndian
+	if len(src) < 8 {
+		return h, nil, errLZ4Short
+	}
+	if le.Uint32(src) != lz4Magic {
+		return h, nil, errLZ4Magic
+	}
+
+	flags, size := src[4], src[5]
+	if flags&lz4VersionMask != lz4Version1 || flags&(lz4Reserved|lz4Dictionary) != 0 || size&0x8f != 0 || size>>4 < 4 {
+		return h, nil, errLZ4Header
+	}
+	h.flags = flags
+	h.maxBlock = 1 << (8 + 2*int(size>>4)) // 4 to 7: 64 KiB, 256 KiB, 1 MiB, 4 MiB
+
+	rest = src[6:]
+	if flags&lz4ContentSize != 0 {
+		if len(rest) < 8+1 {
+			return h, nil, errLZ4Short
+		}
+		h.contentSize, rest = le.Uint64(rest), rest[8:]
+	}
+
+	h.descriptor = src[4 : len(src)-len(rest)]
+	if magic >= 1 && rest[0] != h.checksum() {
+		return h, nil, errLZ4Sum
+	}
+	return h, rest[1:], nil
+}
+
+func (h lz4Header) checksum() byte { return byte(xxh32(h.descriptor) >> 8) }
 
 // unlz4Block appends the content of one block to o. Linked blocks refer to the frame's earlier
 // content, which begins at start.
