@@ -133,12 +133,12 @@ func allocate(f *osFile, off, n int64, keepSize bool) error {
 
 func syncFile(f *osFile) error {
 	for {
-		err := unix.Fdatasync(int(f.fd))
-		if err == nil {
+		errno := blockingCall(unix.SYS_FDATASYNC, f.fd, 0, 0, 0)
+		if errno == 0 {
 			return nil
 		}
-		if err != unix.EINTR {
-			return &os.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
+		if errno != unix.EINTR {
+			return &os.PathError{Op: "fdatasync", Path: f.Name(), Err: errno}
 		}
 	}
 }
