@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/foundation/cadence"
 	"github.com/klamm/klamm/internal/foundation/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/releases"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
@@ -31,6 +32,9 @@ func (s *Set) Observe(delta *metadata.Delta, image *metadata.Image) {
 	s.image = image
 	s.mu.Unlock()
 	s.compared, s.heirs = delta.Compared, nil
+	for _, d := range s.cfg.Dirs {
+		d.AllowWALCompression(image.Feature(releases.Feature) >= releases.Level08)
+	}
 	if first || delta.Kept || len(delta.Deleted) > 0 {
 		s.heirs = image.Heirs()
 	}

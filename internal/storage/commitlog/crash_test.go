@@ -126,6 +126,7 @@ func newCrasher(seed uint64, h hooks) (*crasher, error) {
 	c.mem.SetSectors(sector, notSegment)
 	c.opt.WALFileBytes *= int64(sector / disk.MinSectorSize)
 	c.faults = seed%2 == 1
+	c.opt.compressWAL = seed%17 < 6
 	if seed%11%3 == 0 {
 		c.opt.WALDir = walVolume
 		c.opt.Flushers = 1 // so that a seed always has the same order of syncs

@@ -82,7 +82,8 @@ type DirOptions struct {
 	indexInterval int64 // replaces Options.IndexIntervalBytes, and may be smaller than minIndexInterval
 	sample        int64 // see summaryfile.Files; 0 means the default
 
-	prefill prefillPolicy // the zero value means defaultPrefill
+	prefill     prefillPolicy // the zero value means defaultPrefill
+	compressWAL bool          // whatever the load is
 }
 
 // defaultHeapProducers is the default of DirOptions.HeapProducers.

@@ -40,6 +40,9 @@ func (d *Dir) WALProblem() string { return d.binding.Problem() }
 // WALVolume returns DirOptions.WALDir if the write-ahead log is there now and that is another volume, and otherwise "".
 func (d *Dir) WALVolume() string { return d.binding.Volume() }
 
+// AllowWALCompression says whether the write-ahead log may compress its entries while the disk is the limit. At first it may not.
+func (d *Dir) AllowWALCompression(allowed bool) { d.wal.AllowCompression(allowed) }
+
 // bindWAL returns the binding of the directory's write-ahead log.
 func (d *Dir) bindWAL() *walbinding.Binding {
 	diskBytes, _ := d.space.Size() // without it, appends do without the log
@@ -58,11 +61,12 @@ func (d *Dir) bindWAL() *walbinding.Binding {
 		WithoutWAL: d.opt.WithoutWAL,
 
 		Log: wal.Options{
-			Space:      d.space.HasSpare,
-			Written:    d.load.walCommitted,
-			SettleAll:  d.writeback.settleAll,
-			MaxLag:     d.writeback.limit,
-			ReuseEarly: d.hooks.reuseEarly,
+			Space:       d.space.HasSpare,
+			Written:     d.load.walCommitted,
+			SettleAll:   d.writeback.settleAll,
+			MaxLag:      d.writeback.limit,
+			CompressAll: d.opt.compressWAL,
+			ReuseEarly:  d.hooks.reuseEarly,
 		},
 		Store:        walRecordStore{fs: d.fs, dir: d.path, meta: d.meta, space: d.space},
 		SyncSegments: d.syncWALEntries,

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
@@ -52,9 +53,11 @@ type Entry struct {
 	// AfterGap says that an earlier commit is missing.
 	AfterGap bool
 
-	f   disk.File
-	pos int64
-	n   int
+	f          disk.File
+	pos        int64
+	n          int // bytes
+	stored     int // bytes in the file
+	compressed bool
 }
 
 // Len returns the entry's size in bytes.
@@ -62,7 +65,16 @@ func (e Entry) Len() int { return e.n }
 
 // ReadAt reads from the entry, as io.ReaderAt does.
 func (e Entry) ReadAt(p []byte, off int64) (int, error) {
-	return io.NewSectionReader(e.f, e.pos, int64(e.n)).ReadAt(p, off)
+	stored := io.NewSectionReader(e.f, e.pos, int64(e.stored))
+	if !e.compressed {
+		return stored.ReadAt(p, off)
+	}
+
+	block := make([]byte, e.stored)
+	if _, err := io.ReadFull(stored, block); err != nil {
+		return 0, err
+	}
+	return bytes.NewReader(decompress(block)).ReadAt(p, off)
 }
 
 // OpenOld opens what is left of a log in dir. Every commit that an owner was told about is in
@@ -154,7 +166,7 @@ func mend(b []byte, id uint64, whole func([]byte) bool) int {
 	for i, was := range binary.BigEndian.AppendUint64(nil, id) {
 		if b[8+i] != was { // it can only be this byte
 			was, b[8+i] = b[8+i], was
-			if r, ok := parseRound(b, id); ok && eachEntry(b[:r.n], whole) {
+			if r, ok := parseRound(b, id); ok && allWhole(b[:r.n], whole) {
 				return 8 + i
 			}
 			b[8+i] = was
@@ -163,13 +175,13 @@ func mend(b []byte, id uint64, whole func([]byte) bool) int {
 	}
 	if n := int(binary.BigEndian.Uint32(b)); n >= roundHead && n <= min(maxRound, len(b)) {
 		diff := binary.BigEndian.Uint32(b[4:]) ^ crc32.Checksum(b[8:n], castagnoli)
-		if bits.LeadingZeros32(diff)/8+bits.TrailingZeros32(diff)/8 == 3 && eachEntry(b[:n], whole) { // the checksum itself
+		if bits.LeadingZeros32(diff)/8+bits.TrailingZeros32(diff)/8 == 3 && allWhole(b[:n], whole) { // the checksum itself
 			at := 4 + bits.LeadingZeros32(diff)/8
 			b[at] ^= byte(diff >> (8 * (7 - at)))
 			return at
 		}
 		for at, by := range record.Changed(b[8:n], diff) {
-			if b[8+at] ^= by; eachEntry(b[:n], whole) {
+			if b[8+at] ^= by; allWhole(b[:n], whole) {
 				return 8 + at
 			}
 			b[8+at] ^= by
@@ -179,7 +191,7 @@ func mend(b []byte, id uint64, whole func([]byte) bool) int {
 		was := b[i]
 		for x := range 256 {
 			b[i] = byte(x)
-			if r, ok := parseRound(b, id); ok && eachEntry(b[:r.n], whole) {
+			if r, ok := parseRound(b, id); ok && allWhole(b[:r.n], whole) {
 				return i
 			}
 		}
@@ -188,18 +200,33 @@ func mend(b []byte, id uint64, whole func([]byte) bool) int {
 	return -1
 }
 
-// eachEntry calls do for each entry of a round until it returns false. It returns false then too, or if
+// allWhole reports whether a round is well-formed, and whole accepts each of its entries.
+func allWhole(b []byte, whole func([]byte) bool) bool {
+	return eachEntry(b, func(entry []byte, _ Entry) bool { return whole(entry) })
+}
+
+// eachEntry calls do for each entry of a round, with its place in the round, until it returns false. It returns false then too, or if
 // the round is malformed.
-func eachEntry(b []byte, do func([]byte) bool) bool {
+func eachEntry(b []byte, do func([]byte, Entry) bool) bool {
 	for at := roundHead; at < len(b); {
-		n := 0
+		length := uint32(0)
 		if at += entryHead; at <= len(b) {
-			n = int(binary.BigEndian.Uint32(b[at-entryHead:]))
+			length = binary.BigEndian.Uint32(b[at-entryHead:])
 		}
-		if n <= 0 || n > len(b)-at || !do(b[at:at+n]) {
+
+		e := Entry{pos: int64(at), stored: int(length &^ compressedFlag), compressed: length&compressedFlag != 0}
+		if e.stored == 0 || e.stored > len(b)-at {
 			return false
 		}
-		at += n
+
+		entry := b[at : at+e.stored]
+		if e.compressed {
+			entry = decompress(entry)
+		}
+		if e.n = len(entry); entry == nil || !do(entry, e) {
+			return false
+		}
+		at += e.stored
 	}
 	return true
 }
@@ -255,13 +282,11 @@ func (o *Old) Each(do func(b []byte, e Entry, last bool) error) error {
 			if n, err := f.f.ReadAt(buf, r.pos); n < r.n {
 				return fmt.Errorf("read %s: %w", f.f.Name(), err)
 			}
-			at := r.pos + roundHead
 			var err error
-			ok := eachEntry(buf, func(b []byte) bool {
-				at += entryHead
-				entry := Entry{AfterGap: o.Damaged != nil && r.number > o.gap, f: f.f, pos: at, n: len(b)}
+			ok := eachEntry(buf, func(b []byte, entry Entry) bool {
+				entry.AfterGap = o.Damaged != nil && r.number > o.gap
+				entry.f, entry.pos = f.f, r.pos+entry.pos
 				err = do(b, entry, i+1 == len(o.files) && k+1 == len(f.rounds))
-				at += int64(len(b))
 				return err == nil
 			})
 			if err != nil {

@@ -23,7 +23,7 @@ func (w *Log) crammed() bool {
 	switch {
 	case !w.runs || w.closed || w.cur == nil || w.paused() || w.gaveUp:
 		return false
-	case len(w.open.buf) > maxRound/2:
+	case w.open.size() > maxRound/2:
 		return true
 	case w.lag()+w.underWay > w.maxLag() && (w.underWay > 0 || w.due()): // in a small log, the next turn may need more writes
 		return true

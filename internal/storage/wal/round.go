@@ -24,6 +24,7 @@ type round struct {
 	parts  []part
 	next   *file // begins with this round; nil if that continues the current file
 	n      int   // entries
+	saved  int64 // bytes, by compressing them
 	file   *file
 	pos    int64
 	first  uint64
@@ -41,6 +42,9 @@ type part struct {
 }
 
 func newRound() *round { return &round{buf: make([]byte, roundHead)} }
+
+// size returns the round's bytes before compression.
+func (r *round) size() int64 { return int64(len(r.buf)) + r.saved }
 
 // reserve prepares the round to grow to size bytes, which is at most maxRound.
 func (r *round) reserve(size int) {

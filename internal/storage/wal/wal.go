@@ -71,6 +71,8 @@ type Options struct {
 	// Nothing is answered from then on.
 	Fail func(error)
 
+	// CompressAll compresses entries whatever the load is, for tests.
+	CompressAll bool
 	// ReuseEarly is a bug that crash tests switch on, to check that they find it: files are used
 	// again before their owners have settled.
 	ReuseEarly bool
@@ -122,8 +124,8 @@ type Log struct {
 	aged      sync.Cond   // it is an owner's turn to settle, or the log is closed
 	dirty     []unsettled // oldest first
 	settling  []unsettled // the oldest owner of each group that is settling now
-	written   int64       // bytes, in all commits
-	roundSize int64       // moving average of the bytes in a commit
+	written   int64       // bytes, in all commits; before compression, because the owners' files get that many
+	roundSize int64       // moving average of those bytes in a commit
 	settled   int64       // the value of written up to which owners had their turn
 	underWay  int64       // the steps of the turns that have not ended
 	stuck     bool        // a file is wanted and cannot be created, so others have to become free
@@ -143,7 +145,8 @@ type Log struct {
 	ended   sync.Cond // told has moved, or a turn has ended
 	failed  bool      // the log reports no more commits; only the current writer uses this
 
-	pairs pairing
+	pairs       pairing
+	compression compression
 
 	wiper    disk.Turn // allows one Wipe at a time
 	wiping   uint64    // the last round that it is wiping, or 0
@@ -190,6 +193,24 @@ func New(fs disk.FS, dir string, o Options) *Log {
 // buffers have grown.
 func (w *Log) Add(o Owner, p *Place, m Mark, head []byte, pieces [][]byte, n int) bool {
 	n += len(head)
+	if w.compresses(n) {
+		c := compressors.Get().(*compressor)
+		defer compressors.Put(c)
+
+		if block := c.compress(head, pieces); block != nil {
+			return w.add(o, p, m, block, nil, len(block), n-len(block))
+		}
+	}
+	return w.add(o, p, m, head, pieces, n, 0)
+}
+
+// add is Add for an entry that takes n bytes in the log, with its head. If it is compressed, that has saved some.
+func (w *Log) add(o Owner, p *Place, m Mark, head []byte, pieces [][]byte, n, saved int) bool {
+	length := uint32(n)
+	if saved > 0 {
+		length |= compressedFlag
+	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	r := w.open
@@ -200,8 +221,9 @@ func (w *Log) Add(o Owner, p *Place, m Mark, head []byte, pieces [][]byte, n int
 	}
 
 	r.reserve(size)
-	r.buf = binary.BigEndian.AppendUint32(r.buf, uint32(n))
+	r.buf = binary.BigEndian.AppendUint32(r.buf, length)
 	r.n++
+	r.saved += int64(saved)
 	r.buf = append(r.buf, head...)
 	for _, b := range pieces {
 		r.buf = append(r.buf, b...)
@@ -305,8 +327,8 @@ func (w *Log) take() *round {
 		f.at += size
 		f.last = r.number
 		f.contents.note(r.number, f.at)
-		w.written += size
-		w.roundSize += (size - w.roundSize) / 16
+		w.written += size + r.saved
+		w.roundSize += (size + r.saved - w.roundSize) / 16
 	}
 	for i := range r.parts {
 		if p := &r.parts[i]; p.place.since == 0 {
@@ -419,6 +441,7 @@ func (w *Log) tell(r *round, err error) {
 	if err == nil {
 		w.first = max(w.first, r.first)
 		w.pairs.committed(r.took)
+		w.compression.committed(r)
 		w.mu.Unlock()
 		for i := range r.parts {
 			p := &r.parts[i]

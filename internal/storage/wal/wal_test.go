@@ -573,8 +573,9 @@ func FuzzOld(f *testing.F) {
 	m := disk.NewMem(1)
 	w := newLog(f, m, "d")
 	w.id = 7
+	w.opt.CompressAll = true
 	var o owner
-	for i, s := range []string{"a", "b", "c"} {
+	for i, s := range []string{"a", strings.Repeat("b", 1000), "c"} {
 		add(w, &o, int64(i), s)
 		w.Commit()
 	}

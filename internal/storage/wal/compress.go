@@ -1,0 +1,92 @@
+package wal
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/klauspost/compress/s2"
+)
+
+// The log writes everything a second time. Where the disk's bandwidth is the limit, compressed entries leave more of it to the
+// owners' files. Elsewhere, compression would only cost CPU time.
+
+const (
+	// compressedFlag is set in the length of an entry that is an S2 block, which extends Snappy's format.
+	compressedFlag = 1 << 31
+	// minCompressed is the size of the smallest entry that is compressed.
+	minCompressed = 512
+
+	// A commit shows that bandwidth is the limit if its entries have strainedRound bytes, and it takes at least strainedTime, and
+	// strainedByte for each byte that it writes. Compressing a byte takes about 1 ns.
+	strainedRound = 128 << 10
+	strainedTime  = 4 * time.Millisecond
+	strainedByte  = 3 * time.Nanosecond
+
+	// compressFor is how long entries are compressed after such a commit. Compression shortens the commits, so it must not end
+	// as soon as it works.
+	compressFor = 2 * time.Second
+)
+
+// compression decides whether entries are compressed.
+type compression struct {
+	allowed atomic.Bool
+	wanted  atomic.Bool
+	until   time.Time // when it is no longer wanted; the log's mu guards it
+}
+
+// AllowCompression says whether the log may compress entries. At first it may not, because release 0.7 cannot read them.
+func (w *Log) AllowCompression(allowed bool) { w.compression.allowed.Store(allowed) }
+
+// committed notes a commit that has written a round. mu is held.
+func (c *compression) committed(r *round) {
+	isSlow := r.took >= max(strainedTime, time.Duration(len(r.buf))*strainedByte)
+
+	switch {
+	case isSlow && r.size() >= strainedRound:
+		c.until = time.Now().Add(compressFor)
+		c.wanted.Store(true)
+	case c.wanted.Load() && time.Now().After(c.until):
+		c.wanted.Store(false)
+	}
+}
+
+// compresses reports whether the log tries to compress an entry of n bytes.
+func (w *Log) compresses(n int) bool {
+	if w.opt.CompressAll {
+		return true
+	}
+	return n >= minCompressed && n <= maxRound && w.compression.wanted.Load() && w.compression.allowed.Load()
+}
+
+// compressor has the memory for compressing one entry.
+type compressor struct{ plain, block []byte }
+
+var compressors = sync.Pool{New: func() any { return new(compressor) }}
+
+// compress returns an entry as a block that is valid until the next call, or nil if that would save little.
+func (c *compressor) compress(head []byte, pieces [][]byte) []byte {
+	c.plain = append(c.plain[:0], head...)
+	for _, piece := range pieces {
+		c.plain = append(c.plain, piece...)
+	}
+
+	c.block = s2.Encode(c.block[:cap(c.block)], c.plain)
+	if len(c.block) > len(c.plain)-len(c.plain)/8 {
+		return nil
+	}
+	return c.block
+}
+
+// decompress returns the entry in a block, or nil if that is malformed.
+func decompress(block []byte) []byte {
+	if n, err := s2.DecodedLen(block); err != nil || n == 0 || n > maxRound {
+		return nil
+	}
+
+	entry, err := s2.Decode(nil, block)
+	if err != nil {
+		return nil
+	}
+	return entry
+}
