@@ -117,7 +117,10 @@ func mariaDBChanges(t *trial) {
 }
 
 func (t *trial) prepareMariaDBCapture() (create func()) {
-	return t.prepareCapture("klamm", mariaDBPort, "connector.class=io.debezium.connector.mariadb.MariaDbConnector", "database.server.id=2")
+	return t.prepareCapture("klamm", mariaDBPort,
+		"connector.class=io.debezium.connector.mariadb.MariaDbConnector",
+		"database.server.id=2",
+	)
 }
 
 // prepareMariaDBLoad creates the trial's table, and returns a function that fills it. Booleans are text there, because

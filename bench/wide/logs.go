@@ -57,7 +57,9 @@ func fileSink(t *trial) {
 
 func syslog(t *trial) {
 	t.startListener("connector.class=SyslogSource", "listeners=tcp://"+address(listenerPort), "topic=$new")
-	messages := net.Buffers(envelope{record: "<134>1 2026-01-31T12:00:00.003Z web1 shop 42 - - %s\n"}.wrap(t.readFile(t.fixture("lines"))))
+
+	e := envelope{record: "<134>1 2026-01-31T12:00:00.003Z web1 shop 42 - - %s\n"}
+	messages := net.Buffers(e.wrap(t.readFile(t.fixture("lines"))))
 
 	conn, err := net.Dial("tcp", address(listenerPort))
 	t.must(err)
