@@ -36,6 +36,8 @@ type Host struct {
 	Memory int64
 	// Store replaces the store that the configuration describes, if tiered storage is enabled. It may be nil.
 	Store objectstore.Store
+	// Processors returns the time of the machine's processors; nil means that they have time to spare.
+	Processors func() disk.ProcessorTime
 	// Now is the machine's wall clock; nil means time.Now. Tests of several nodes in one process let their clocks differ.
 	Now wall.Clock
 	// TuneDir can change the options of each log directory before it is opened, so that tests reach limits that have no
@@ -60,7 +62,10 @@ type Interceptor interface {
 func OSHost() Host {
 	d := net.Dialer{Control: limitSilence, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: int(silence / time.Second)}}
 	fds := disk.NewDescriptors()
-	return Host{Listen: net.Listen, Dial: counted(fds, d.DialContext), Disk: fds.Disk(), Descriptors: fds, Memory: usableMemory()}
+	return Host{
+		Listen: net.Listen, Dial: counted(fds, d.DialContext), Disk: fds.Disk(), Descriptors: fds,
+		Memory: usableMemory(), Processors: disk.ReadProcessorTime,
+	}
 }
 
 // usableMemory returns how much memory this process may use, or 0 if that is unknown.

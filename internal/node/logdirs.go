@@ -40,7 +40,7 @@ func (l *logDirs) open(e environment) error {
 		walDir, sharers := e.cfg.WALDir(dir)
 		o := commitlog.DirOptions{
 			ClusterID: e.identity.ClusterID, NodeID: e.cfg.NodeID, TailCache: cache, Indexes: indexes, Devices: devices,
-			WALDir: walDir, WALSharers: sharers, WithoutWAL: withoutWAL,
+			WALDir: walDir, WALSharers: sharers, WithoutWAL: withoutWAL, Processors: e.host.Processors,
 			RetentionCheckInterval: e.cfg.Duration("log.retention.check.interval.ms"),
 			Now:                    e.host.Now, Logger: e.loggers.Logger("commitlog"), Registerer: e.reg,
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/storage/commitlog/producer"
 	"github.com/klamm/klamm/internal/storage/commitlog/summaryfile"
+	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/storage/iosched"
 )
 
@@ -69,6 +70,8 @@ type DirOptions struct {
 	HeapProducers int
 	// NoPreallocation keeps files exactly as long as their batches.
 	NoPreallocation bool
+	// Processors returns the time of the machine's processors; nil means that they have time to spare.
+	Processors func() disk.ProcessorTime
 	// Now is the clock of the machine; nil means time.Now. Only what outlives the process depends on it.
 	Now func() time.Time
 

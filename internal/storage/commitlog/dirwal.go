@@ -65,6 +65,7 @@ func (d *Dir) bindWAL() *walbinding.Binding {
 			Written:     d.load.walCommitted,
 			SettleAll:   d.writeback.settleAll,
 			MaxLag:      d.writeback.limit,
+			Processors:  d.opt.Processors,
 			CompressAll: d.opt.compressWAL,
 			ReuseEarly:  d.hooks.reuseEarly,
 		},

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/s2"
+
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // The log writes everything a second time. Where the disk's bandwidth is the limit, compressed entries leave more of it to the
@@ -26,29 +28,70 @@ const (
 	// compressFor is how long entries are compressed after such a commit. Compression shortens the commits, so it must not end
 	// as soon as it works.
 	compressFor = 2 * time.Second
+
+	// sampleEvery is how often the log looks at the processors meanwhile. Compression pauses when they are idle for less than
+	// minIdle of the time, because they are the limit then, and continues at spareIdle. The difference is for its own cost.
+	sampleEvery        = 400 * time.Millisecond
+	minIdle, spareIdle = 0.2, 0.4
 )
 
 // compression decides whether entries are compressed.
 type compression struct {
 	allowed atomic.Bool
-	wanted  atomic.Bool
-	until   time.Time // when it is no longer wanted; the log's mu guards it
+	wanted  atomic.Bool // the disk is the limit
+	paused  atomic.Bool // the processors are
+
+	// The log's mu guards the rest.
+	until     time.Time // when it is no longer wanted
+	sampled   time.Time
+	sample    disk.ProcessorTime
+	sampleDue bool
 }
 
 // AllowCompression says whether the log may compress entries. At first it may not, because release 0.7 cannot read them.
 func (w *Log) AllowCompression(allowed bool) { w.compression.allowed.Store(allowed) }
 
-// committed notes a commit that has written a round. mu is held.
-func (c *compression) committed(r *round) {
-	isSlow := r.took >= max(strainedTime, time.Duration(len(r.buf))*strainedByte)
-
-	switch {
-	case isSlow && r.size() >= strainedRound:
-		c.until = time.Now().Add(compressFor)
-		c.wanted.Store(true)
-	case c.wanted.Load() && time.Now().After(c.until):
-		c.wanted.Store(false)
+// noteStrain looks at a commit that has written a round. mu is held.
+func (w *Log) noteStrain(r *round) {
+	c := &w.compression
+	isStrained := r.size() >= strainedRound && r.took >= max(strainedTime, time.Duration(len(r.buf))*strainedByte)
+	if !isStrained && !c.wanted.Load() {
+		return
 	}
+
+	now := time.Now()
+	if isStrained {
+		c.until = now.Add(compressFor)
+	}
+	c.wanted.Store(now.Before(c.until))
+
+	if isStrained && w.opt.Processors != nil && now.Sub(c.sampled) >= sampleEvery {
+		c.sampleDue = true
+		w.poke()
+	}
+}
+
+// sampleProcessors pauses or continues compression, if it is time to look. The caller is not a commit, which must not wait for that.
+func (w *Log) sampleProcessors() {
+	c := &w.compression
+	w.mu.Lock()
+	isDue := c.sampleDue
+	w.mu.Unlock()
+	if !isDue {
+		return
+	}
+
+	now, sample := time.Now(), w.opt.Processors()
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	// A longer time includes a pause of the load.
+	if total := sample.Total - c.sample.Total; total > 0 && now.Sub(c.sampled) < 2*sampleEvery {
+		idle := float64(sample.Idle-c.sample.Idle) / float64(total)
+		c.paused.Store(idle < minIdle || c.paused.Load() && idle < spareIdle)
+	}
+	c.sample, c.sampled, c.sampleDue = sample, now, false
 }
 
 // compresses reports whether the log tries to compress an entry of n bytes.
@@ -56,7 +99,9 @@ func (w *Log) compresses(n int) bool {
 	if w.opt.CompressAll {
 		return true
 	}
-	return n >= minCompressed && n <= maxRound && w.compression.wanted.Load() && w.compression.allowed.Load()
+
+	c := &w.compression
+	return n >= minCompressed && n <= maxRound && c.wanted.Load() && c.allowed.Load() && !c.paused.Load()
 }
 
 // compressor has the memory for compressing one entry.

@@ -72,6 +72,33 @@ func TestEntriesAreCompressedOnlyWhileBandwidthIsTheLimit(t *testing.T) {
 	}
 }
 
+func TestCompressionPausesWhileTheProcessorsAreTheLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := roomyLog(t, slowDisk(100*time.Millisecond))
+		w.AllowCompression(true)
+
+		var spent disk.ProcessorTime
+		w.opt.Processors = func() disk.ProcessorTime { return spent }
+
+		var o owner
+		for i, phase := range []struct {
+			idle       int64 // percent
+			compresses bool
+		}{{30, true}, {10, false}, {30, false}, {50, true}, {30, true}} {
+			var got bool
+			for range 12 {
+				spent.Idle, spent.Total = spent.Idle+phase.idle, spent.Total+100
+				got = isCompressed(w, &o, strainedRound)
+				for w.Keep() {
+				}
+			}
+			if got != phase.compresses {
+				t.Errorf("in phase %d, with %d %% idle, it compresses: %v", i, phase.idle, got)
+			}
+		}
+	})
+}
+
 func TestCompressedEntriesAreReadAsTheyWereAdded(t *testing.T) {
 	random := rand.New(rand.NewPCG(seeds.For(t), 0))
 	m := disk.NewMem(1)

@@ -44,6 +44,7 @@ func (w *Log) Keep() bool {
 
 func (w *Log) keep() bool {
 	w.leaveFailedVolume()
+	w.sampleProcessors()
 	w.mu.Lock()
 	if w.closed {
 		w.mu.Unlock()

@@ -64,6 +64,8 @@ type Options struct {
 	SettleAll func(owners []Owner, overdue bool) error
 	// Space reports whether the file system has space for a file of so many bytes.
 	Space func(bytes int64) bool
+	// Processors returns the time of the machine's processors; nil means that they have time to spare.
+	Processors func() disk.ProcessorTime
 	// Written is called after each commit, with the size of what was written and the time that
 	// it took to make it durable. It may be nil.
 	Written func(bytes int, took time.Duration)
@@ -441,7 +443,7 @@ func (w *Log) tell(r *round, err error) {
 	if err == nil {
 		w.first = max(w.first, r.first)
 		w.pairs.committed(r.took)
-		w.compression.committed(r)
+		w.noteStrain(r)
 		w.mu.Unlock()
 		for i := range r.parts {
 			p := &r.parts[i]
