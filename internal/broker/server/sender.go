@@ -31,7 +31,7 @@ type sender struct {
 	host *conn           // the connection whose reader this goroutine is; nil if it is no reader
 	sys  sysSender
 
-	sealed [1][]byte // what TLS has made of some pieces, while it is sent
+	sealing sealing
 }
 
 // begin makes the sender write to a connection.
@@ -48,6 +48,7 @@ func (o *sender) wrote(n int) {
 // end forgets the connection and what has not been sent, and gives its memory back.
 func (o *sender) end() {
 	o.drop()
+	o.dropSealed()
 	if o.mem != nil {
 		o.c.s.gathers.Put(o.mem)
 	}
@@ -135,7 +136,7 @@ func (o *sender) grown(n int) {
 func (o *sender) file(f disk.File, off int64, n int) error {
 	if n < splicedFrom {
 		if !o.fits(n) {
-			if err := o.flush(); err != nil {
+			if err := o.write(true); err != nil {
 				return err
 			}
 			o.fits(n)
@@ -155,7 +156,7 @@ func (o *sender) file(f disk.File, off int64, n int) error {
 		return o.splice(from, off, n)
 	}
 	for n > 0 {
-		if err := o.flush(); err != nil {
+		if err := o.write(true); err != nil {
 			return err
 		}
 		o.fits(0)
@@ -181,7 +182,7 @@ func (o *sender) write(more bool) error {
 	defer o.drop()
 
 	if o.c.under != nil {
-		return o.writeSealed()
+		return o.writeSealed(more)
 	}
 	return o.writeAll(o.c.nc, o.c.raw, o.iov, more)
 }

@@ -122,7 +122,6 @@ type Server struct {
 	replies     sync.Pool // *rpc.Reply
 	completers  sync.Pool // *completer
 	gathers     sync.Pool // *[gathered]byte
-	seals       sync.Pool // *[sealedRoom]byte
 	admission   *admission
 	warnings    bucket
 	connections atomic.Uint64 // number of the last one
@@ -190,7 +189,6 @@ func New(cfg Config, table rpc.Table, log *slog.Logger, reg prometheus.Registere
 	s.works.New = func() any { return new(work) }
 	s.replies.New = func() any { return new(rpc.Reply) }
 	s.gathers.New = func() any { return new([gathered]byte) }
-	s.seals.New = func() any { return new([sealedRoom]byte) }
 	s.completers.New = func() any { return newCompleter() }
 	for _, l := range cfg.Listeners {
 		s.listeners = append(s.listeners, newListener(s, l, table))

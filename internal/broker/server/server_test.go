@@ -221,13 +221,17 @@ func manyPiecesArrive(t *testing.T, r *rig) {
 }
 
 func TestFileThatEndsTooEarlyClosesTheConnection(t *testing.T) {
-	r := start(t, nil)
+	t.Run("plain", func(t *testing.T) { fileEndsTooEarly(t, start(t, nil)) })
+	t.Run("TLS", func(t *testing.T) { fileEndsTooEarly(t, start(t, secure(true))) })
+}
+
+func fileEndsTooEarly(t *testing.T, r *rig) {
 	r.toys.fill(t, 1<<20)
 	c := r.dial()
 	body := []byte{'f', 0, 0x0f, 0, 0, 0, 0x08, 0, 0}
 	c.send(frame(toyRanges, 3, 1, body))
 	io.Copy(io.Discard, c)
-	eventually(t, "log line", func() bool { return strings.Contains(r.log.String(), "ends") })
+	eventually(t, "log line", func() bool { return strings.Contains(r.log.String(), "EOF") })
 	eventually(t, "release", func() bool { return r.toys.released.Load() == 1 })
 }
 
