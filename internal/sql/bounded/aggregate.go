@@ -119,7 +119,7 @@ func (c *compiler) add(a *aggregateCall, state *any, args types.Row) (err error)
 
 func aggregateError(err error) error { return fmt.Errorf("an aggregate has failed: %w", err) }
 
-func (c *compiler) aggregate(op *plan.Aggregate, in source) source {
+func (c *compiler) aggregate(op *plan.Aggregate, input *plan.Step) source {
 	a := &aggregation{compiler: c, op: op, keys: len(op.GroupBy), hasFixedSize: true, isPlain: true}
 
 	var columns inputColumns
@@ -144,6 +144,7 @@ func (c *compiler) aggregate(op *plan.Aggregate, in source) source {
 		}
 	}
 
+	in := c.compileFor(input, columnsOf(columns.exprs...))
 	inputs := compute(0, c.compileColumns(&columns), in)
 	if op.Sets != nil {
 		inputs = forEachSet(op, inputs)

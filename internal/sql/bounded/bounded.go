@@ -134,15 +134,18 @@ func outermostLimit(s *plan.Step) *plan.Limit {
 	return limit
 }
 
-func (c *compiler) compile(s *plan.Step) source {
+func (c *compiler) compile(s *plan.Step) source { return c.compileFor(s, nil) }
+
+// compileFor is compile for a consumer that reads only some columns.
+func (c *compiler) compileFor(s *plan.Step, wanted columnSet) source {
 	if c.repeats && !plan.Is[*plan.Shared](s) && len(freeVariables(s)) == 0 {
 		return c.cached(s)
 	}
 
-	return c.Profile.measured(s, c.operator(s))
+	return c.Profile.measured(s, c.operator(s, wanted))
 }
 
-func (c *compiler) operator(s *plan.Step) source {
+func (c *compiler) operator(s *plan.Step, wanted columnSet) source {
 	switch op := s.Op.(type) {
 	case *plan.Read:
 		return c.read(op, nil)
@@ -154,9 +157,9 @@ func (c *compiler) operator(s *plan.Step) source {
 		if read, ok := s.Inputs[0].Op.(*plan.Read); ok && !c.repeats {
 			return c.read(read, op.Condition)
 		}
-		return c.filter(op.Condition, c.compile(s.Inputs[0]))
+		return c.filter(op.Condition, c.compileFor(s.Inputs[0], wanted.with(op.Condition)))
 	case *plan.Project:
-		return c.project(op.Exprs, c.compile(s.Inputs[0]))
+		return c.project(op.Exprs, c.compileFor(s.Inputs[0], columnsOf(op.Exprs...)))
 	case *plan.Explode:
 		return c.explode(op, s.Inputs[0])
 	case *plan.Limit:
@@ -166,11 +169,11 @@ func (c *compiler) operator(s *plan.Step) source {
 	case *plan.Distinct:
 		return c.distinct(op, c.compile(s.Inputs[0]))
 	case *plan.Aggregate:
-		return c.filter(op.Having, c.aggregate(op, c.compile(s.Inputs[0])))
+		return c.filter(op.Having, c.aggregate(op, s.Inputs[0]))
 	case *plan.Over:
-		return c.over(op, s.Inputs[0])
+		return c.over(op, s.Inputs[0], wanted)
 	case *plan.Join:
-		return c.join(op, s.Inputs[0], s.Inputs[1])
+		return c.join(op, s.Inputs[0], s.Inputs[1], wanted)
 	case *plan.DependentJoin:
 		return c.dependentJoin(op, s.Inputs[0], s.Inputs[1])
 	case *plan.Union:

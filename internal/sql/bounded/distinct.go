@@ -62,7 +62,7 @@ func (d *deduplicator) add(row types.Row) error {
 
 // flush passes on the rows that add has postponed.
 func (d *deduplicator) flush() error {
-	sorter := d.space.NewSorter(ordering{{Column: len(d.numbered) - 1}}.compare, 0)
+	sorter := d.space.NewSorter(ordering{{Column: len(d.numbered) - 1}}.appendKey, 0)
 	defer sorter.Close()
 
 	if err := d.finish(func(in source) error { return d.pass(in, sorter) }); err != nil {

@@ -25,7 +25,7 @@ type folder struct {
 	hasValue     bool
 	charged      int // bytes, for a state that grows
 
-	seen keySet // the arguments in the state, for DISTINCT
+	seen keyMap // the arguments in the state, for DISTINCT
 	key  []byte
 
 	// nodes has the states of the spans that were needed so far. The size of each is a power of fanOut.
@@ -54,7 +54,7 @@ func (f *folder) result(current frame) (any, error) {
 	if f.hasValue && extends(current, f.last) {
 		missing[0].start = max(current[0].start, f.last[0].end)
 	} else {
-		f.state, f.seen = nil, keySet{}
+		f.state, f.seen = nil, keyMap{}
 	}
 
 	for _, s := range missing {
@@ -160,7 +160,7 @@ func (f *folder) addRows(state *any, s span) error {
 			return err
 		}
 
-		row := f.partition.rows[i]
+		row := f.partition.rows.At(i)
 		args := row[f.call.first:f.call.lastArg]
 		if !f.call.takes(row) || f.call.distinct && f.isRepeated(args) {
 			continue
@@ -174,10 +174,10 @@ func (f *folder) addRows(state *any, s span) error {
 
 func (f *folder) isRepeated(args types.Row) bool {
 	f.key = appendKey(f.key[:0], args)
-	if f.seen.find(f.key) >= 0 {
+	if f.seen.lookUp(f.key) != nil {
 		return true
 	}
 
-	f.seen.add(f.key)
+	f.seen.insert(f.key, 0)
 	return false
 }

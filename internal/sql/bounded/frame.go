@@ -19,7 +19,7 @@ type frame [3]span
 func (f frame) rows() int { return f[0].rows() + f[1].rows() + f[2].rows() }
 
 func (p *partition) frame(call *windowCall, at position) frame {
-	whole := span{0, len(p.rows)}
+	whole := span{0, p.rows.Len()}
 	if start := call.frame.Start; start.Kind != plan.DefaultBound && start.Kind != plan.Unbounded {
 		whole.start = p.bound(call.frame.Unit, start, call.startValue, at, 0)
 	}
@@ -38,7 +38,7 @@ func (p *partition) frame(call *windowCall, at position) frame {
 		kept = current
 	}
 
-	before, after := span{0, excluded.start}, span{excluded.end, len(p.rows)}
+	before, after := span{0, excluded.start}, span{excluded.end, p.rows.Len()}
 	return frame{before.within(whole), kept.within(whole), after.within(whole)}
 }
 
@@ -48,23 +48,23 @@ func (p *partition) bound(unit plan.FrameUnit, b plan.FrameBound, value int, at 
 	offset := 0
 	switch b.Kind {
 	case plan.Preceding:
-		offset = -int(min(b.Offset, int64(len(p.rows))))
+		offset = -int(min(b.Offset, int64(p.rows.Len())))
 	case plan.Following:
-		offset = int(min(b.Offset, int64(len(p.rows))))
+		offset = int(min(b.Offset, int64(p.rows.Len())))
 	}
 
 	switch {
 	case unit == plan.RowsFrame:
-		return min(max(at.row+offset+past, 0), len(p.rows))
+		return min(max(at.row+offset+past, 0), p.rows.Len())
 	case unit == plan.GroupsFrame:
 		return p.groups[min(max(at.group+offset+past, 0), len(p.groups)-1)]
-	case b.Value == nil || p.rows[at.row][value] == nil:
+	case b.Value == nil || p.rows.At(at.row)[value] == nil:
 		return p.groups[at.group+past]
 	}
 
-	by, limit := p.orderBy[0], p.rows[at.row][value]
-	return sort.Search(len(p.rows), func(i int) bool {
-		order := compareBy(by, p.rows[i][by.Column], limit)
+	by, limit := p.rangeBy, p.rows.At(at.row)[value]
+	return sort.Search(p.rows.Len(), func(i int) bool {
+		order := compareBy(by, p.rows.At(i)[by.Column], limit)
 		return order > 0 || order == 0 && past == 0
 	})
 }

@@ -65,7 +65,7 @@ func (a *aggregation) newGrouper() *grouper {
 
 func (g *grouper) startSorting(call int) {
 	order := append(ordering{{Column: 0}}, g.calls[call].order...)
-	g.backlogs[call].sorter = g.keyTable.space.NewSorter(order.compare, 0)
+	g.backlogs[call].sorter = g.keyTable.space.NewSorter(order.appendKey, 0)
 }
 
 func (g *grouper) add(input types.Row) (err error) {

@@ -12,7 +12,8 @@ import (
 // hashJoin keeps one input, the build side, in a joinTable, and looks up each row of the other, the probe side. If the
 // build side does not fit, it divides both by their keys. What keys cannot divide is joined block by block.
 //
-// Its rows end with the values of their keys, sorted by their rules for NULL.
+// Its rows end with the values of their keys, sorted by their rules for NULL. The columns that nobody reads are NULL in the
+// rows that it keeps.
 type hashJoin struct {
 	*matcher
 	space     *spill.Space
@@ -20,9 +21,12 @@ type hashJoin struct {
 	// keys is the number of keys. The first strict of them have NullsDiffer, and the first definite lack NullsUnknown.
 	keys, strict, definite int
 	key                    []byte
+	// buildWidth is the width of the build side without its keys, and kept has the columns of it that anyone reads.
+	buildWidth int
+	kept       []int
 }
 
-func (c *compiler) join(op *plan.Join, left, right *plan.Step) source {
+func (c *compiler) join(op *plan.Join, left, right *plan.Step, wanted columnSet) source {
 	j := &hashJoin{
 		matcher:   c.newMatcher(op, left.Width, right.Width),
 		space:     c.space,
@@ -43,10 +47,15 @@ func (c *compiler) join(op *plan.Join, left, right *plan.Step) source {
 		}
 	}
 
-	probe := compute(left.Width, c.columns(leftKeys), c.compile(left))
-	build := compute(right.Width, c.columns(rightKeys), c.compile(right))
+	wanted = wanted.with(op.Condition, op.Test)
+	leftColumns, rightColumns := wanted.between(0, left.Width), wanted.between(left.Width, left.Width+right.Width)
+
+	probe := compute(left.Width, c.columns(leftKeys), c.compileFor(left, setOf(leftColumns).with(leftKeys...)))
+	build := compute(right.Width, c.columns(rightKeys), c.compileFor(right, setOf(rightColumns).with(rightKeys...)))
+	j.buildWidth, j.kept = right.Width, rightColumns
 	if op.BuildLeft {
 		probe, build = build, probe
+		j.buildWidth, j.kept = left.Width, leftColumns
 	}
 	return func(next Consumer) error { return j.run(build, probe, next) }
 }
@@ -192,6 +201,14 @@ func (j *hashJoin) finishProbe(row types.Row, state matchState, next Consumer) e
 		return j.finishRight(row, state, next)
 	}
 	return j.finishLeft(row, state, next)
+}
+
+// finishesBuild reports whether finishBuild can give a row.
+func (j *hashJoin) finishesBuild() bool {
+	if j.buildLeft {
+		return j.kind != plan.InnerJoin && j.kind != plan.RightJoin
+	}
+	return j.kind == plan.RightJoin || j.kind == plan.FullJoin
 }
 
 func (j *hashJoin) finishBuild(row types.Row, state matchState, next Consumer) error {

@@ -1,6 +1,7 @@
 package bounded
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/klamm/klamm/internal/sql/spill"
@@ -11,51 +12,67 @@ import (
 type joinTable struct {
 	*hashJoin
 	memory spill.Holder
-	rows   []types.Row
+	rows   spill.Store
 	states []matchState
+
+	// stored has the columns of a row that the table keeps, which end with its keys. row is where it reads them to.
+	stored      []int
+	row, values types.Row
 
 	// exact finds rows by all their keys. The other two are only for keys with NullsUnknown, and find rows by the
 	// remaining keys: withNull has the rows with NULL in such a key, and withoutNull has the rest.
 	exact, withNull, withoutNull rowIndex
 }
 
-// rowIndex has a linked list of rows for each key. A link is the position of an entry plus 1, or 0 at the end.
+// rowIndex has a linked list of rows for each key, in the order in which they were added. A link is the position of an entry.
 type rowIndex struct {
-	keySet
-	lists   []rowList
-	entries []rowEntry
+	// keyMap has the link to the last entry of each key. That entry links to the first one, so a list needs no head.
+	keyMap
+	entries spill.List[rowEntry]
 }
 
-type rowList struct{ first, last int32 }
+type rowEntry struct{ row, next uint32 }
 
-type rowEntry struct{ row, next int32 }
+func (x *rowIndex) entry(link uint32) *rowEntry { return &x.entries.At(int(link))[0] }
 
 // add returns the bytes that it has allocated.
 func (x *rowIndex) add(key []byte, row int) (bytes int) {
-	const entryBytes, listBytes = 12, 12
+	const entryBytes = 8
 
-	x.entries = append(x.entries, rowEntry{row: int32(row)})
-	link := int32(len(x.entries))
+	link := uint32(x.entries.Len())
+	x.entries.Add(rowEntry{row: uint32(row), next: link})
 
-	i := x.find(key)
-	if i < 0 {
-		x.keySet.add(key)
-		x.lists = append(x.lists, rowList{link, link})
-		return entryBytes + listBytes + keyBytes(key)
+	last := x.lookUp(key)
+	if last == nil {
+		x.insert(key, link)
+		return entryBytes + keyBytes(key)
 	}
 
-	list := &x.lists[i]
-	x.entries[list.last-1].next = link
-	list.last = link
+	before := x.entry(*last)
+	x.entry(link).next = before.next
+	before.next, *last = link, link
 	return entryBytes
 }
 
-func (j *hashJoin) newTable() *joinTable { return &joinTable{hashJoin: j, memory: j.space.NewHolder()} }
+func (j *hashJoin) newTable() *joinTable {
+	t := &joinTable{hashJoin: j, memory: j.space.NewHolder(), row: make(types.Row, j.buildWidth+j.keys)}
+
+	t.stored = slices.Clone(j.kept)
+	for i := range j.keys {
+		t.stored = append(t.stored, j.buildWidth+i)
+	}
+	return t
+}
 
 // add adds a copy of a row. No row may be added between probe and finish.
 func (t *joinTable) add(row types.Row) error {
-	i, bytes := len(t.rows), spill.RowBytes(row)
-	t.rows = append(t.rows, slices.Clone(row))
+	t.values = t.values[:0]
+	for _, column := range t.stored {
+		t.values = append(t.values, row[column])
+	}
+
+	i := t.rows.Len()
+	bytes := t.rows.Add(t.values) + 1 // with its state
 	t.states = append(t.states, unmatched)
 
 	switch {
@@ -97,25 +114,29 @@ func (t *joinTable) scan(x *rowIndex, row types.Row, state *matchState, next Con
 		best, keys = maybeMatched, t.definite
 	}
 
-	list := x.find(t.encode(row, keys))
-	if list < 0 {
+	last := x.lookUp(t.encode(row, keys))
+	if last == nil {
 		return nil
 	}
 
-	for link := &x.lists[list].first; *link != 0; {
-		if !t.buildLeft && t.isSettled(*state, best) {
+	for before := x.entry(*last); t.buildLeft || !t.isSettled(*state, best); {
+		link := before.next
+		entry := x.entry(link)
+		isDone := func() bool { return t.buildLeft && t.isSettled(t.states[entry.row], best) }
+
+		if !isDone() {
+			if err := t.visit(int(entry.row), row, state, best, next); err != nil {
+				return err
+			}
+		}
+
+		switch {
+		case link == *last:
 			return nil
-		}
-
-		entry := &x.entries[*link-1]
-		if err := t.visit(int(entry.row), row, state, best, next); err != nil {
-			return err
-		}
-
-		if t.buildLeft && t.isSettled(t.states[entry.row], best) {
-			*link = entry.next // so that repeated keys do not take quadratic time
-		} else {
-			link = &entry.next
+		case isDone():
+			before.next = entry.next // so that repeated keys do not take quadratic time
+		default:
+			before = entry
 		}
 	}
 	return nil
@@ -126,7 +147,15 @@ func (t *joinTable) visit(i int, row types.Row, state *matchState, best matchSta
 		return err
 	}
 
-	left, right := row, t.rows[i]
+	columns := t.stored
+	if best == matched { // the keys are known to be equal
+		columns = t.kept
+	}
+	if err := t.rows.Read(i, t.row, columns); err != nil {
+		return err
+	}
+
+	left, right := row, t.row
 	leftState, rightState := state, &t.states[i]
 	if t.buildLeft {
 		left, right = right, left
@@ -150,26 +179,29 @@ func mayBeEqual(a, b types.Row) bool {
 
 // finish gives the results that depend on all matches of the table's rows, and empties it.
 func (t *joinTable) finish(next Consumer) error {
-	for i, row := range t.rows {
-		if err := t.space.Err(); err != nil {
-			return err
-		}
-		if err := t.finishBuild(row, t.states[i], next); err != nil {
-			return err
-		}
-	}
+	defer t.clear()
 
-	t.clear()
-	return nil
+	if !t.finishesBuild() {
+		return nil
+	}
+	return t.each(func(i int) error { return t.finishBuild(t.row, t.states[i], next) })
 }
 
 // moveTo passes all rows on, and empties the table.
 func (t *joinTable) moveTo(next Consumer) error {
-	rows := t.rows
+	full := *t
 	t.clear()
 
-	for _, row := range rows {
-		if err := next(row); err != nil {
+	return full.each(func(int) error { return next(full.row) })
+}
+
+// each reads one row after another, and passes its position on.
+func (t *joinTable) each(next func(i int) error) error {
+	for i := range t.rows.Len() {
+		if err := cmp.Or(t.space.Err(), t.rows.Read(i, t.row, t.stored)); err != nil {
+			return err
+		}
+		if err := next(i); err != nil {
 			return err
 		}
 	}

@@ -2,7 +2,6 @@ package bounded
 
 import (
 	"encoding/binary"
-	"hash/maphash"
 	"math"
 	"math/big"
 	"slices"
@@ -34,9 +33,9 @@ func appendKeyValue(dst []byte, value any) []byte {
 			return append(append(dst, tagShortText, byte(len(v))), v...)
 		}
 	case int64:
-		return binary.LittleEndian.AppendUint64(append(dst, tagInteger), uint64(v))
+		return binary.AppendVarint(append(dst, tagInteger), v)
 	case int32:
-		return binary.LittleEndian.AppendUint64(append(dst, tagInteger), uint64(v))
+		return binary.AppendVarint(append(dst, tagInteger), int64(v))
 	case float64:
 		if math.IsNaN(v) {
 			value = math.NaN()
@@ -75,73 +74,4 @@ func withoutTrailingZeros(d types.Decimal) types.Decimal {
 		d.Unscaled = quotient
 	}
 	return d
-}
-
-// keyBytes estimates the memory of a key in a keySet.
-func keyBytes(key []byte) int { return 40 + len(key) + len(key)/4 }
-
-// keySet numbers keys from 0, in the order in which they were added. Unlike a map, it has no pointers for the garbage
-// collector to follow, and allocates nothing for a key. The zero value is empty.
-type keySet struct {
-	seed  maphash.Seed
-	slots []keySlot // a hash table with linear probing, at most half full
-	data  []byte    // all keys
-	ends  []int     // of each key in data
-}
-
-type keySlot struct {
-	hash   uint32
-	number uint32 // plus 1, or 0 in an empty slot
-}
-
-// find returns the number of a key, or -1.
-func (s *keySet) find(key []byte) int {
-	if s.slots == nil {
-		return -1
-	}
-
-	hash, mask := uint32(maphash.Bytes(s.seed, key)), uint32(len(s.slots)-1)
-	for i := hash & mask; s.slots[i].number != 0; i = (i + 1) & mask {
-		slot := s.slots[i]
-		if slot.hash == hash && string(s.data[s.ends[slot.number-1]:s.ends[slot.number]]) == string(key) {
-			return int(slot.number - 1)
-		}
-	}
-	return -1
-}
-
-// add returns the number of a key that the set does not have yet.
-func (s *keySet) add(key []byte) int {
-	if s.slots == nil {
-		s.seed = maphash.MakeSeed()
-		s.slots = make([]keySlot, 16)
-		s.ends = []int{0}
-	}
-	if 2*len(s.ends) > len(s.slots) {
-		s.grow()
-	}
-
-	s.data = append(s.data, key...)
-	s.ends = append(s.ends, len(s.data))
-	s.place(keySlot{uint32(maphash.Bytes(s.seed, key)), uint32(len(s.ends) - 1)})
-	return len(s.ends) - 2
-}
-
-func (s *keySet) grow() {
-	old := s.slots
-	s.slots = make([]keySlot, 2*len(old))
-	for _, slot := range old {
-		if slot.number != 0 {
-			s.place(slot)
-		}
-	}
-}
-
-func (s *keySet) place(slot keySlot) {
-	mask := uint32(len(s.slots) - 1)
-	i := slot.hash & mask
-	for s.slots[i].number != 0 {
-		i = (i + 1) & mask
-	}
-	s.slots[i] = slot
 }

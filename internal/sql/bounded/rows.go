@@ -98,6 +98,14 @@ func (c *compiler) columns(exprs []*check.Expr) []column {
 	return columns
 }
 
+// copiesOf returns columns that copy those of the input.
+func copiesOf(indexes []int) (columns []column) {
+	for _, i := range indexes {
+		columns = append(columns, column{index: i})
+	}
+	return columns
+}
+
 // compute gives the first columns of each row, followed by some that it computes from the whole row.
 func compute(kept int, columns []column, in source) source {
 	out := make(types.Row, kept+len(columns))

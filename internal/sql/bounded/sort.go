@@ -24,7 +24,7 @@ func (c *compiler) sortStep(op *plan.Sort, input *plan.Step) source {
 // sort keeps a cutoff up to date, unless that is nil.
 func (c *compiler) sort(op *plan.Sort, cutoff *Cutoff, in source) source {
 	return func(next Consumer) error {
-		sorter := c.space.NewSorter(ordering(op.Order).compare, int(min(op.Top, math.MaxInt)))
+		sorter := c.space.NewSorter(ordering(op.Order).appendKey, int(min(op.Top, math.MaxInt)))
 		defer sorter.Close()
 		if cutoff != nil {
 			cutoff.sorter = sorter
@@ -37,7 +37,7 @@ func (c *compiler) sort(op *plan.Sort, cutoff *Cutoff, in source) source {
 	}
 }
 
-// ordering compares rows by some of their columns.
+// ordering sorts rows by some of their columns.
 type ordering []plan.Order
 
 // orderingOf returns the expressions of some keys, and the ordering of rows that have their values from a column on.
@@ -49,13 +49,17 @@ func orderingOf(keys []plan.SortKey, first int) (exprs []*check.Expr, o ordering
 	return exprs, o
 }
 
-func (o ordering) compare(a, b types.Row) int {
+// appendKey is a spill.KeyFunc.
+func (o ordering) appendKey(dst []byte, row types.Row) []byte {
 	for _, by := range o {
-		if order := compareBy(by, a[by.Column], b[by.Column]); order != 0 {
-			return order
+		switch v := row[by.Column]; {
+		case v == nil && by.NullsFirst, v != nil && by.Descending:
+			dst = types.AppendReversed(dst, v)
+		default:
+			dst = types.AppendOrdered(dst, v)
 		}
 	}
-	return 0
+	return dst
 }
 
 func compareBy(by plan.Order, x, y any) int {

@@ -81,11 +81,21 @@ func (q *query) aggregatorOf(e *check.Expr) *function.Aggregator {
 		return f
 	}
 
+	finish := f.Finish
+	if finish == nil {
+		finish = func(state any) (any, error) {
+			if err := f.Check(state); err != nil {
+				return nil, err
+			}
+			return f.Result(state), nil
+		}
+	}
+
 	checked := *f
 	checked.Result = func(state any) any {
-		err := f.Check(state)
+		v, err := finish(state)
 		if err == nil {
-			return f.Result(state)
+			return v
 		}
 		if !q.Strict {
 			err = fmt.Errorf("%w; cast its argument to a wider type, in a new table if the query is persistent", err)

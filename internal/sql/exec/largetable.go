@@ -1,7 +1,7 @@
 package exec
 
 import (
-	"cmp"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -30,9 +30,9 @@ func newLargeTable(space *spill.Space) *largeTable {
 	return &largeTable{versions: space.NewSorter(byColumns(versionID, versionPartition), 0)}
 }
 
-func byColumns(first, second int) func(a, b types.Row) int {
-	return func(a, b types.Row) int {
-		return cmp.Or(types.Compare(a[first], b[first]), types.Compare(a[second], b[second]))
+func byColumns(first, second int) spill.KeyFunc {
+	return func(dst []byte, row types.Row) []byte {
+		return types.AppendOrdered(types.AppendOrdered(dst, row[first]), row[second])
 	}
 }
 
@@ -103,9 +103,9 @@ func (l *largeTable) eachCurrent(each consumer) error {
 		return each(winner)
 	}
 
-	samePlace := byColumns(versionID, versionPartition)
 	err := l.versions.Each(func(version types.Row) (err error) {
-		if previous != nil && samePlace(previous, version) != 0 {
+		version = slices.Clone(version)
+		if previous != nil && !slices.Equal(previous[:versionTime], version[:versionTime]) {
 			err = finish(version)
 		}
 

@@ -22,6 +22,8 @@ type Aggregator struct {
 	Result func(state any) any
 	// Check returns an error if the result of a state does not fit its type. It is nil if all results fit.
 	Check func(state any) error
+	// Finish, unless it is nil, returns both Result and Check for the work of one. Its value means nothing after an error.
+	Finish func(state any) (any, error)
 	// Grows says that the size of a state depends on the rows.
 	Grows bool
 	// Keeps is nil unless the state grows with every row. It returns the least memory that a row's arguments add to it, in bytes.

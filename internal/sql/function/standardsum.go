@@ -80,20 +80,22 @@ func summing(t totals, finish finisher) func(*Call) (*Aggregator, error) {
 	}
 }
 
-// finishing sets Result and Check for a result that can fail. The result of no rows is NULL.
+// finishing sets Finish, Result and Check for a result that can fail. The result of no rows is NULL.
 func (a *Aggregator) finishing(result func(state any) (any, error)) *Aggregator {
-	a.Check = func(state any) (err error) {
-		if state != nil {
-			_, err = result(state)
+	a.Finish = func(state any) (any, error) {
+		if state == nil {
+			return nil, nil
 		}
+		return result(state)
+	}
+
+	a.Check = func(state any) error {
+		_, err := a.Finish(state)
 		return err
 	}
 
 	a.Result = func(state any) any {
-		if state == nil {
-			return nil
-		}
-		if v, err := result(state); err == nil { // Check reports a failure
+		if v, err := a.Finish(state); err == nil { // Check reports a failure
 			return v
 		}
 		return nil
@@ -155,6 +157,10 @@ func integerTotals() totals {
 		},
 		read: func(state any) (int64, any) {
 			w := words(state.([]byte))
+			if low := int64(w.at(1)); int64(w.at(2)) == low>>63 {
+				return int64(w.at(0)), types.DecimalFromInt(low)
+			}
+
 			sum := big.NewInt(int64(w.at(2)))
 			sum.Lsh(sum, 64).Add(sum, new(big.Int).SetUint64(w.at(1)))
 			return int64(w.at(0)), types.Decimal{Unscaled: sum}

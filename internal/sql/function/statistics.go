@@ -1,15 +1,11 @@
 package function
 
 import (
-	"errors"
 	"math"
 	"slices"
 
-	"github.com/klamm/klamm/internal/sql/sqlstate"
 	"github.com/klamm/klamm/internal/sql/types"
 )
-
-var errBadFraction = sqlstate.NumericValueOutOfRange.Errorf("the fraction must be from 0 to 1")
 
 func defineStatistics(s section) {
 	for _, f := range []struct {
@@ -96,10 +92,10 @@ func ofMoments(arity int, result func(*sums) (v float64, defined bool)) func(*Ca
 	})
 }
 
-// ofSorted returns an aggregate whose state is an array of all values. A last argument TRUE reverses their order.
+// ofSorted returns an aggregate whose state is an array of all values.
 func ofSorted(c *Call, result func(sorted []any) (any, error)) *Aggregator {
 	order := types.Compare
-	if last := len(c.given) - 1; last > 0 && c.given[last].Value == true {
+	if c.isDescending() {
 		order = func(a, b any) int { return types.Compare(b, a) }
 	}
 
@@ -117,49 +113,18 @@ func ofSorted(c *Call, result func(sorted []any) (any, error)) *Aggregator {
 	})
 }
 
+// isDescending reports whether the last argument of an aggregate of sorted values is TRUE.
+func (c *Call) isDescending() bool {
+	last := len(c.given) - 1
+	return last > 0 && c.given[last].Value == true
+}
+
 func appendUnlessNull(list []any, v any) []any {
 	if v == nil {
 		return list
 	}
 
 	return append(list, v)
-}
-
-func percentile(pick func(sorted []any, fraction float64) (any, error)) func(*Call) (*Aggregator, error) {
-	return func(c *Call) (*Aggregator, error) {
-		if !c.given[1].Type.IsNumber() {
-			return nil, errBadFraction
-		}
-
-		fraction := types.Float(c.given[1].Value)
-		if !(fraction >= 0 && fraction <= 1) {
-			return nil, errBadFraction
-		}
-
-		return ofSorted(c, func(sorted []any) (any, error) { return pick(sorted, fraction) }), nil
-	}
-}
-
-func nearestRank(sorted []any, fraction float64) (any, error) {
-	return sorted[max(int(math.Ceil(fraction*float64(len(sorted))))-1, 0)], nil
-}
-
-func interpolated(sorted []any, fraction float64) (any, error) {
-	index, share := math.Modf(fraction * float64(len(sorted)-1))
-	if share == 0 {
-		return sorted[int(index)], nil
-	}
-
-	low, high := sorted[int(index)], sorted[int(index)+1]
-	if low, isDouble := low.(float64); isDouble {
-		return low + float64(share*(high.(float64)-low)), nil
-	}
-
-	negative, err1 := low.(types.Interval).Neg()
-	distance, err2 := high.(types.Interval).Add(negative)
-	part, err3 := distance.Scale(share, 1)
-	between, err4 := part.Add(low.(types.Interval))
-	return between, errors.Join(err1, err2, err3, err4)
 }
 
 func mostFrequent(sorted []any) (best any, _ error) {

@@ -1,9 +1,8 @@
 package spill
 
 import (
+	"bytes"
 	"container/heap"
-
-	"github.com/klamm/klamm/internal/sql/types"
 )
 
 // merger merges sorted runs. If rows tie, the one from the earlier run comes first.
@@ -14,8 +13,8 @@ type merger struct {
 	left    int // rows until it ends early, or negative
 }
 
-func newMerger(runs []*Run, compare func(a, b types.Row) int, top int) *merger {
-	m := &merger{heads: heads{compare: compare}, left: top}
+func newMerger(runs []*Run, top int) *merger {
+	m := &merger{left: top}
 	if top == 0 {
 		m.left = -1
 	}
@@ -26,73 +25,88 @@ func newMerger(runs []*Run, compare func(a, b types.Row) int, top int) *merger {
 	return m
 }
 
-// Next implements Cursor.
-func (m *merger) Next() (types.Row, bool, error) {
-	if !m.started {
-		if err := m.start(); err != nil {
-			return nil, false, err
-		}
-	}
-	if len(m.heads.rows) == 0 || m.left == 0 {
+func (m *merger) nextBytes() (_ []byte, _ bool, err error) {
+	// The run of the last entry moves on only here, because that overwrites the entry.
+	switch {
+	case m.left == 0:
 		return nil, false, nil
+	case !m.started:
+		err = m.start()
+	case len(m.heads) > 0:
+		err = m.advance()
 	}
-	m.left--
+	if err != nil || len(m.heads) == 0 {
+		return nil, false, err
+	}
 
-	first := m.heads.rows[0]
-	following, ok, err := m.cursors[first.number].Next()
-	if ok {
-		m.heads.rows[0].row = following
-		heap.Fix(&m.heads, 0)
-	} else {
-		heap.Pop(&m.heads)
-	}
-	return first.row, err == nil, err
+	m.left--
+	return m.heads[0].entry, true, nil
 }
 
 func (m *merger) start() error {
 	m.started = true
 	for i, c := range m.cursors {
-		row, ok, err := c.Next()
+		entry, ok, err := c.nextBytes()
 		if err != nil {
 			return err
 		}
 		if ok {
-			heap.Push(&m.heads, numberedRow{row, i})
+			heap.Push(&m.heads, &head{entry: entry, key: keyOf(entry), run: i})
 		}
 	}
 	return nil
 }
 
-// Close implements Cursor.
+// advance replaces the lowest entry with the next one of its run.
+func (m *merger) advance() error {
+	lowest := m.heads[0]
+
+	entry, ok, err := m.cursors[lowest.run].nextBytes()
+	if !ok {
+		heap.Pop(&m.heads)
+		return err
+	}
+
+	lowest.entry, lowest.key = entry, keyOf(entry)
+	heap.Fix(&m.heads, 0)
+	return nil
+}
+
+// Close implements entryCursor.
 func (m *merger) Close() {
 	for _, c := range m.cursors {
 		c.Close()
 	}
 }
 
-// heads is a heap with the next row of each run, and the number of that run.
-type heads struct {
-	rows    []numberedRow
-	compare func(a, b types.Row) int
+// head is the next entry of a run.
+type head struct {
+	entry, key []byte
+	run        int
 }
 
+// heads is a heap.
+type heads []*head
+
 // Len implements heap.Interface.
-func (h *heads) Len() int { return len(h.rows) }
+func (h *heads) Len() int { return len(*h) }
 
 // Swap implements heap.Interface.
-func (h *heads) Swap(i, j int) { h.rows[i], h.rows[j] = h.rows[j], h.rows[i] }
+func (h *heads) Swap(i, j int) { (*h)[i], (*h)[j] = (*h)[j], (*h)[i] }
 
 // Less implements heap.Interface.
 func (h *heads) Less(i, j int) bool {
-	order := h.compare(h.rows[i].row, h.rows[j].row)
-	return order < 0 || order == 0 && h.rows[i].number < h.rows[j].number
+	a, b := (*h)[i], (*h)[j]
+
+	order := bytes.Compare(a.key, b.key)
+	return order < 0 || order == 0 && a.run < b.run
 }
 
 // Push implements heap.Interface.
-func (h *heads) Push(row any) { h.rows = append(h.rows, row.(numberedRow)) }
+func (h *heads) Push(next any) { *h = append(*h, next.(*head)) }
 
 // Pop implements heap.Interface. Nobody uses its result.
 func (h *heads) Pop() any {
-	h.rows = h.rows[:len(h.rows)-1]
+	*h = (*h)[:len(*h)-1]
 	return nil
 }

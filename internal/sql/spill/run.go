@@ -2,7 +2,6 @@ package spill
 
 import (
 	"encoding/binary"
-	"math"
 	"slices"
 
 	"github.com/klamm/klamm/internal/sql/types"
@@ -30,8 +29,17 @@ func (r *Run) Len() int { return r.rows }
 
 // Add appends a row.
 func (r *Run) Add(row types.Row) error {
+	return r.add(func(dst []byte) []byte { return types.PackRow(dst, row) })
+}
+
+// addBytes appends an entry that only runCursor.nextBytes can read.
+func (r *Run) addBytes(data []byte) error {
+	return r.add(func(dst []byte) []byte { return append(dst, data...) })
+}
+
+func (r *Run) add(appendEntry func([]byte) []byte) error {
 	start, capacity := len(r.pending), cap(r.pending)
-	r.pending = appendRow(append(r.pending, make([]byte, lengthBytes)...), row)
+	r.pending = appendEntry(append(r.pending, make([]byte, lengthBytes)...))
 	binary.BigEndian.PutUint32(r.pending[start:], uint32(len(r.pending)-start-lengthBytes))
 	r.rows++
 
@@ -53,18 +61,6 @@ func (r *Run) Add(row types.Row) error {
 		return nil
 	}
 	return r.memory.Add(cap(r.pending) - capacity)
-}
-
-// appendRow is types.AppendRow, except that a column keeps the sign of a negative zero.
-func appendRow(dst []byte, row types.Row) []byte {
-	dst = binary.AppendVarint(dst, int64(len(row)))
-	for _, v := range row {
-		dst = types.AppendValue(dst, v)
-		if f, ok := v.(float64); ok {
-			binary.BigEndian.PutUint64(dst[len(dst)-8:], math.Float64bits(f))
-		}
-	}
-	return dst
 }
 
 func (r *Run) write(data []byte) error {
@@ -111,10 +107,25 @@ type runCursor struct {
 	page   int // the next one to read
 	buffer []byte
 	unread []byte // the end of buffer
+
+	unpacker types.Unpacker
+	width    int // of the last row
 }
 
 // Next implements Cursor.
 func (c *runCursor) Next() (types.Row, bool, error) {
+	data, ok, err := c.nextBytes()
+	if !ok {
+		return nil, false, err
+	}
+
+	row, err := c.unpacker.AppendRow(make(types.Row, 0, c.width), data)
+	c.width = len(row)
+	return row, err == nil, err
+}
+
+// nextBytes returns the next entry, which is valid until its next call.
+func (c *runCursor) nextBytes() ([]byte, bool, error) {
 	if len(c.unread) == 0 && c.page == len(c.run.pages) {
 		return nil, false, nil
 	}
@@ -127,12 +138,7 @@ func (c *runCursor) Next() (types.Row, bool, error) {
 		return nil, false, err
 	}
 	data, err := c.take(int(binary.BigEndian.Uint32(length)))
-	if err != nil {
-		return nil, false, err
-	}
-
-	row, err := types.DecodeRow(data, 0)
-	return row, err == nil, err
+	return data, err == nil, err
 }
 
 // take returns the next n bytes, which are valid until its next call.

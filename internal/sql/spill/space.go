@@ -85,7 +85,7 @@ func RowBytes(row types.Row) int {
 	return entryBytes + types.RowSize(row)
 }
 
-// Cursor reads rows. They belong to the caller, unless their source can be read again.
+// Cursor reads rows. Those of a Run belong to the caller.
 type Cursor interface {
 	// Next returns the next row, or false after the last one.
 	Next() (types.Row, bool, error)

@@ -109,12 +109,9 @@ func appendOrderedInt(dst []byte, n int64) []byte {
 	}
 
 	size := (bits.Len64(uint64(n)) + 7) / 8
-	dst = append(dst, byte(orderedValue+size))
-	for shift := 8 * (size - 1); shift >= 0; shift -= 8 {
-		dst = append(dst, byte(n>>shift))
-	}
+	dst = binary.BigEndian.AppendUint64(append(dst, byte(orderedValue+size)), uint64(n)<<(64-8*size))
 
-	return dst
+	return dst[:len(dst)-8+size]
 }
 
 func appendOrderedFloat(dst []byte, f float64) []byte {
@@ -154,12 +151,14 @@ func appendOrderedDecimal(dst []byte, d Decimal) []byte {
 // appendOrderedText ends the text with 0, and writes its bytes 0 and 1 as 1 followed by themselves.
 func appendOrderedText[T string | []byte](dst []byte, text T) []byte {
 	dst = append(dst, orderedValue)
+
+	copied := 0
 	for i := range len(text) {
 		if text[i] <= 1 {
-			dst = append(dst, 1)
+			dst = append(append(dst, text[copied:i]...), 1)
+			copied = i
 		}
-		dst = append(dst, text[i])
 	}
 
-	return append(dst, orderedEnd)
+	return append(append(dst, text[copied:]...), orderedEnd)
 }

@@ -2,9 +2,8 @@ package types
 
 // RowDecoder is DecodeRow for a reader that needs one row at a time, and allocates much less.
 type RowDecoder struct {
-	row     Row
-	ints    Slab[int32]
-	bigInts Slab[int64]
+	row    Row
+	values Unpacker
 }
 
 // Decode is like DecodeRow, but the row is only valid until the next call. Its values stay valid.
@@ -23,7 +22,7 @@ func (r *RowDecoder) Decode(data []byte, width int) (Row, error) {
 			d.at++
 			row[i] = nil
 		} else {
-			row[i] = r.value(&d)
+			row[i] = r.values.value(&d)
 		}
 	}
 	clear(row[count:])
@@ -32,21 +31,6 @@ func (r *RowDecoder) Decode(data []byte, width int) (Row, error) {
 		return nil, errBadEncoding
 	}
 	return row, nil
-}
-
-func (r *RowDecoder) value(d *decoder) any {
-	switch d.peek() {
-	case tagInt:
-		d.at++
-		return boxInteger(&r.ints, int32(d.int()))
-	case tagBigInt:
-		d.at++
-		return boxInteger(&r.bigInts, d.int())
-	case tagString:
-		d.at++
-		return BoxString(d.bytes())
-	}
-	return d.value(1)
 }
 
 func boxInteger[T int32 | int64](s *Slab[T], n T) any {

@@ -5,6 +5,12 @@ import (
 	"unicode/utf8"
 )
 
+// Sizer is the state of an aggregate that is not a value, and whose memory depends on its rows.
+type Sizer interface {
+	// Size estimates the bytes of that memory.
+	Size() int
+}
+
 // Size estimates the bytes of memory that a value takes.
 func Size(v any) int {
 	const word, slice = 16, 40 // an interface, and one that holds a slice
@@ -27,6 +33,9 @@ func Size(v any) int {
 			size += Size(e.Key) + Size(e.Value)
 		}
 		return size
+	case int32, int64, float64:
+	case Sizer:
+		return word + v.Size()
 	}
 	return word + 8
 }
