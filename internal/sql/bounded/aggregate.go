@@ -3,6 +3,7 @@ package bounded
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/function"
@@ -24,6 +25,9 @@ type aggregation struct {
 	// isPlain also says that no call has FILTER, DISTINCT or ORDER BY.
 	isPlain bool
 	out     types.Row
+
+	// previews has a target for the keys, and then one for the keys and the arguments of each call.
+	previews []previewTarget
 }
 
 // aggregateCall is a compiled call. Its columns in an input are its filter if it has one, its arguments, and the values
@@ -144,12 +148,28 @@ func (c *compiler) aggregate(op *plan.Aggregate, input *plan.Step) source {
 		}
 	}
 
-	in := c.compileFor(input, columnsOf(columns.exprs...))
+	in := c.compileFor(input, columnsOf(columns.exprs...), a.previewers()...)
 	inputs := compute(0, c.compileColumns(&columns), in)
 	if op.Sets != nil {
 		inputs = forEachSet(op, inputs)
 	}
 	return func(next Consumer) error { return a.run(inputs, next) }
+}
+
+// previewers returns those for the keys, and for the calls with DISTINCT.
+func (a *aggregation) previewers() []Previewer {
+	a.previews = make([]previewTarget, 1+len(a.calls))
+	if a.op.Sets != nil || a.op.Window != nil {
+		return nil
+	}
+
+	previewers := a.previews[0].of(a.op.GroupBy)
+	for i, call := range a.op.Calls {
+		if call.Expr.Distinct {
+			previewers = append(previewers, a.previews[1+i].of(slices.Concat(a.op.GroupBy, call.Expr.Args))...)
+		}
+	}
+	return previewers
 }
 
 // forEachSet gives each input once for each grouping set.
@@ -205,6 +225,13 @@ func (a *aggregation) run(in source, next Consumer) error {
 func (a *aggregation) pass(in source, next Consumer) (int, error) {
 	g := a.newGrouper()
 	defer g.close()
+
+	in = a.previews[0].during(in, g.previewGroups)
+	for i, b := range g.backlogs {
+		if b.distinct != nil {
+			in = a.previews[1+i].during(in, func(p Preview) { g.previewDistinct(b.distinct, p) })
+		}
+	}
 
 	if err := in(g.add); err != nil {
 		return 0, err

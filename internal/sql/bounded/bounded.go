@@ -30,6 +30,8 @@ type Scan struct {
 	Condition *check.Expr
 	// Cutoff may be nil. A scan may ignore it.
 	Cutoff *Cutoff
+	// Previewers may be ignored too.
+	Previewers []Previewer
 }
 
 // Env is what the operators get from their caller.
@@ -136,30 +138,31 @@ func outermostLimit(s *plan.Step) *plan.Limit {
 
 func (c *compiler) compile(s *plan.Step) source { return c.compileFor(s, nil) }
 
-// compileFor is compile for a consumer that reads only some columns.
-func (c *compiler) compileFor(s *plan.Step, wanted columnSet) source {
+// compileFor is compile for a consumer that reads only some columns, and may want previews.
+func (c *compiler) compileFor(s *plan.Step, wanted columnSet, previewers ...Previewer) source {
 	if c.repeats && !plan.Is[*plan.Shared](s) && len(freeVariables(s)) == 0 {
 		return c.cached(s)
 	}
 
-	return c.Profile.measured(s, c.operator(s, wanted))
+	return c.Profile.measured(s, c.operator(s, wanted, previewers))
 }
 
-func (c *compiler) operator(s *plan.Step, wanted columnSet) source {
+func (c *compiler) operator(s *plan.Step, wanted columnSet, previewers []Previewer) source {
 	switch op := s.Op.(type) {
 	case *plan.Read:
-		return c.read(op, nil)
+		return c.read(op, nil, previewers)
 	case *plan.Values:
 		return c.values(op)
 	case *plan.Rows:
 		return c.rows(op)
 	case *plan.Filter:
 		if read, ok := s.Inputs[0].Op.(*plan.Read); ok && !c.repeats {
-			return c.read(read, op.Condition)
+			return c.read(read, op.Condition, previewers)
 		}
 		return c.filter(op.Condition, c.compileFor(s.Inputs[0], wanted.with(op.Condition)))
 	case *plan.Project:
-		return c.project(op.Exprs, c.compileFor(s.Inputs[0], columnsOf(op.Exprs...)))
+		in := c.compileFor(s.Inputs[0], columnsOf(op.Exprs...), previewersBelow(op.Exprs, previewers)...)
+		return c.project(op.Exprs, in)
 	case *plan.Explode:
 		return c.explode(op, s.Inputs[0])
 	case *plan.Limit:
@@ -167,7 +170,7 @@ func (c *compiler) operator(s *plan.Step, wanted columnSet) source {
 	case *plan.Sort:
 		return c.sortStep(op, s.Inputs[0])
 	case *plan.Distinct:
-		return c.distinct(op, c.compile(s.Inputs[0]))
+		return c.distinct(op, s.Inputs[0])
 	case *plan.Aggregate:
 		return c.filter(op.Having, c.aggregate(op, s.Inputs[0]))
 	case *plan.Over:

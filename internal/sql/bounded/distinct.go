@@ -6,7 +6,7 @@ import (
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
-func (c *compiler) distinct(op *plan.Distinct, in source) source {
+func (c *compiler) distinct(op *plan.Distinct, input *plan.Step) source {
 	keyOf := func(row types.Row) types.Row { return row }
 	if op.On != nil {
 		key := make(types.Row, len(op.On))
@@ -18,11 +18,18 @@ func (c *compiler) distinct(op *plan.Distinct, in source) source {
 		}
 	}
 
+	previewer := Previewer{Columns: op.On, target: new(previewTarget)}
+	if op.On == nil {
+		previewer.Columns = columnSet(nil).between(0, input.Width)
+	}
+	in := c.compileFor(input, nil, previewer)
+
 	return func(next Consumer) error {
 		d := newDeduplicator(c.space, keyOf, next)
 		defer d.close()
 
-		if err := in(d.add); err != nil {
+		show := func(p Preview) { d.previewColumns(p, len(p.Positions)) }
+		if err := previewer.target.during(in, show)(d.add); err != nil {
 			return err
 		}
 		return d.flush()

@@ -68,6 +68,37 @@ func (g *grouper) startSorting(call int) {
 	g.backlogs[call].sorter = g.keyTable.space.NewSorter(order.appendKey, 0)
 }
 
+// previewGroups brings the groups of some rows into the cache.
+func (g *grouper) previewGroups(p Preview) {
+	var found [PreviewRows]types.Row
+	var touched byte
+
+	numbers := g.previewColumns(p, g.keys)
+	for i, number := range numbers {
+		current := g.groups[number]
+		found[i] = current.values[g.keys:]
+		touched += byte(current.size)
+	}
+
+	for call := range g.calls {
+		for _, states := range found[:len(numbers)] {
+			touched += types.Touch(states[call])
+		}
+	}
+	g.previewed.touched += touched
+}
+
+// previewDistinct brings the keys of a call with DISTINCT into the cache.
+func (g *grouper) previewDistinct(d *deduplicator, p Preview) {
+	d.preview(p, func(dst []byte, row int) []byte {
+		var number uint32
+		if found := g.lookUp(p.appendKey(dst, row, 0, g.keys)); found != nil {
+			number = *found
+		}
+		return p.appendKey(appendInteger(dst, int64(number)), row, g.keys, len(p.Positions))
+	})
+}
+
 func (g *grouper) add(input types.Row) (err error) {
 	number := g.seek(input[:g.keys])
 	isNew := number < 0

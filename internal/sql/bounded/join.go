@@ -24,6 +24,8 @@ type hashJoin struct {
 	// buildWidth is the width of the build side without its keys, and kept has the columns of it that anyone reads.
 	buildWidth int
 	kept       []int
+
+	buildPreviews, probePreviews previewTarget
 }
 
 func (c *compiler) join(op *plan.Join, left, right *plan.Step, wanted columnSet) source {
@@ -50,14 +52,24 @@ func (c *compiler) join(op *plan.Join, left, right *plan.Step, wanted columnSet)
 	wanted = wanted.with(op.Condition, op.Test)
 	leftColumns, rightColumns := wanted.between(0, left.Width), wanted.between(left.Width, left.Width+right.Width)
 
-	probe := compute(left.Width, c.columns(leftKeys), c.compileFor(left, setOf(leftColumns).with(leftKeys...)))
-	build := compute(right.Width, c.columns(rightKeys), c.compileFor(right, setOf(rightColumns).with(rightKeys...)))
+	leftPreviews, rightPreviews := &j.probePreviews, &j.buildPreviews
+	if op.BuildLeft {
+		leftPreviews, rightPreviews = rightPreviews, leftPreviews
+	}
+
+	probe := c.joinInput(left, leftColumns, leftKeys, leftPreviews)
+	build := c.joinInput(right, rightColumns, rightKeys, rightPreviews)
 	j.buildWidth, j.kept = right.Width, rightColumns
 	if op.BuildLeft {
 		probe, build = build, probe
 		j.buildWidth, j.kept = left.Width, leftColumns
 	}
 	return func(next Consumer) error { return j.run(build, probe, next) }
+}
+
+// joinInput returns the rows of one side with their keys.
+func (c *compiler) joinInput(input *plan.Step, columns []int, keys []*check.Expr, previews *previewTarget) source {
+	return compute(input.Width, c.columns(keys), c.compileFor(input, setOf(columns).with(keys...), previews.of(keys)...))
 }
 
 func (j *hashJoin) keysOf(row types.Row) types.Row { return row[len(row)-j.keys:] }
@@ -83,6 +95,9 @@ func (j *hashJoin) encode(row types.Row, n int) []byte {
 func (j *hashJoin) run(build, probe source, next Consumer) error {
 	table := j.newTable()
 	defer table.clear()
+
+	build = j.buildPreviews.during(build, func(p Preview) { table.exact.previewColumns(p, j.keys) })
+	probe = j.probePreviews.during(probe, table.preview)
 
 	var builds *spill.Partitions
 	defer func() { builds.Close() }()

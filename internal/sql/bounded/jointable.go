@@ -88,6 +88,22 @@ func (t *joinTable) add(row types.Row) error {
 	return t.memory.Add(bytes)
 }
 
+// preview brings a match for each of some rows of the other side into the cache.
+func (t *joinTable) preview(p Preview) {
+	found := t.exact.previewColumns(p, t.keys)
+	for i, link := range found {
+		found[i] = t.exact.entry(link).row
+	}
+
+	var touched matchState
+	for _, row := range found {
+		touched += t.states[row]
+	}
+
+	t.exact.previewed.touched += byte(touched)
+	t.rows.Prefetch(found)
+}
+
 // probe pairs a row of the other side with its candidates.
 func (t *joinTable) probe(row types.Row, state *matchState, next Consumer) (err error) {
 	switch {

@@ -16,6 +16,8 @@ type keyMap struct {
 
 	seed     maphash.Seed // for long keys
 	wordSeed uint64       // for the others
+
+	previewed previewedKeys
 }
 
 // keySlot has a short key itself, so that most integers are found with one read from memory.
@@ -120,4 +122,68 @@ func (m *keyMap) place(slot keySlot) {
 		i = (i + 1) & mask
 	}
 	m.slots[i] = slot
+}
+
+// cachedKeys is about how many keys stay in the processor's cache anyway, with what belongs to them.
+const cachedKeys = 4096
+
+// preview brings the keys of some rows into the cache, and returns the numbers of those that the map probably has. The result is
+// valid until the next call.
+func (m *keyMap) preview(p Preview, appendKey func(dst []byte, row int) []byte) []uint32 {
+	if m.count < cachedKeys {
+		return nil
+	}
+
+	w := &m.previewed
+	w.touched += p.touch()
+
+	w.hashes = w.hashes[:0]
+	for row := range p.rows() {
+		w.key = appendKey(w.key[:0], row)
+		hash, _ := m.hash(w.key)
+		w.hashes = append(w.hashes, hash)
+	}
+
+	var touched byte
+	mask := uint32(len(m.slots) - 1)
+	for _, hash := range w.hashes {
+		touched += byte(m.slots[hash&mask].word) + byte(m.slots[(hash+2)&mask].word)
+	}
+
+	w.numbers, w.positions = w.numbers[:0], w.positions[:0]
+	for _, hash := range w.hashes {
+		i := hash & mask
+		for m.slots[i].word != 0 && m.slots[i].hash != hash {
+			i = (i + 1) & mask
+		}
+
+		slot := m.slots[i]
+		if slot.word != 0 {
+			w.numbers = append(w.numbers, slot.number)
+		}
+		if slot.word >= longKey {
+			w.positions = append(w.positions, slot.word&^longKey)
+		}
+	}
+
+	for _, position := range w.positions {
+		touched += m.long[position] + m.long[min(int(position)+4+len(w.key), len(m.long))-1]
+	}
+
+	w.touched += touched
+	return w.numbers
+}
+
+// previewColumns is preview for keys that consist of the previewer's first columns.
+func (m *keyMap) previewColumns(p Preview, columns int) []uint32 {
+	return m.preview(p, func(dst []byte, row int) []byte { return p.appendKey(dst, row, 0, columns) })
+}
+
+// previewedKeys has the buffers of keyMap.preview.
+type previewedKeys struct {
+	key             []byte
+	hashes, numbers []uint32
+	positions       []uint64
+	// touched only keeps the compiler from dropping reads.
+	touched byte
 }

@@ -9,6 +9,15 @@ import (
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
+// These begin no value of types.AppendValue.
+const (
+	tagInteger = 0xff - iota
+	tagDecimal
+	tagNested
+	tagShortText
+	tagSpan
+)
+
 // appendKey appends bytes that are equal exactly if the values are.
 func appendKey(dst []byte, values types.Row) []byte {
 	for _, v := range values {
@@ -18,24 +27,15 @@ func appendKey(dst []byte, values types.Row) []byte {
 }
 
 func appendKeyValue(dst []byte, value any) []byte {
-	// These begin no value of types.AppendValue.
-	const (
-		tagInteger = 0xff - iota
-		tagDecimal
-		tagNested
-		tagShortText
-		tagSpan
-	)
-
 	switch v := value.(type) {
 	case string:
 		if len(v) <= math.MaxUint8 {
 			return append(append(dst, tagShortText, byte(len(v))), v...)
 		}
 	case int64:
-		return binary.AppendVarint(append(dst, tagInteger), v)
+		return appendInteger(dst, v)
 	case int32:
-		return binary.AppendVarint(append(dst, tagInteger), int64(v))
+		return appendInteger(dst, int64(v))
 	case float64:
 		if math.IsNaN(v) {
 			value = math.NaN()
@@ -59,6 +59,10 @@ func appendKeyValue(dst []byte, value any) []byte {
 		return dst
 	}
 	return types.AppendValue(dst, value)
+}
+
+func appendInteger(dst []byte, n int64) []byte {
+	return binary.AppendVarint(append(dst, tagInteger), n)
 }
 
 func withoutTrailingZeros(d types.Decimal) types.Decimal {

@@ -11,8 +11,8 @@ import (
 
 // This file has the operators that keep no rows.
 
-func (c *compiler) read(op *plan.Read, condition *check.Expr) source {
-	scan := Scan{Read: op, Condition: condition, Cutoff: c.cutoff}
+func (c *compiler) read(op *plan.Read, condition *check.Expr, previewers []Previewer) source {
+	scan := Scan{Read: op, Condition: condition, Cutoff: c.cutoff, Previewers: previewers}
 	return func(next Consumer) error { return c.Read(scan, c.space, next) }
 }
 

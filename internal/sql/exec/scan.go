@@ -1,8 +1,10 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"runtime"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -36,13 +38,18 @@ type streamScan struct {
 	own    *chunkDecoder
 	seen   int // records
 	isBulk bool
+	// previews has an entry for each of the Previewers, with its positions in a chunk.
+	previews []bounded.Preview
 
 	// decoding ends with the scan, so that a LIMIT does not wait for slow conditions.
 	decoding context.Context
 	stop     context.CancelFunc
 
 	// ring has the chunks, which are used in turn. It has only one until helpers are running.
-	ring    []*chunk
+	ring []*chunk
+	// started, decoded and delivered count the chunks that have got that far.
+	started, decoded, delivered int
+
 	jobs    chan *chunk
 	helpers sync.WaitGroup
 	memory  budget.Reservation // for the ring
@@ -50,8 +57,9 @@ type streamScan struct {
 
 // chunk is some records of one partition, and what has become of them.
 type chunk struct {
-	records []*kgo.Record
-	done    chan struct{} // gets a token when a goroutine has decoded them
+	records  []*kgo.Record // valid until they are decoded
+	position Position      // without an offset
+	done     chan struct{} // gets a token when a goroutine has decoded them
 	// limit is the one of the scan's cutoff when the chunk was made, if hasLimit.
 	limit    any
 	hasLimit bool
@@ -62,6 +70,11 @@ type chunk struct {
 	// err or panicked has ended the decoding, unless both are nil.
 	err      error
 	panicked any
+}
+
+func (c *chunk) take(records []*kgo.Record) {
+	c.records = records
+	c.position = Position{Topic: records[0].Topic, Partition: records[0].Partition}
 }
 
 type placedFault struct {
@@ -82,7 +95,34 @@ func (p *puller) readStream(scan bounded.Scan, bounds Bounds, next consumer) err
 	s.row = make(types.Row, s.own.reader.width)
 	defer s.close()
 
-	return p.topics.ReadBatches(p.ctx, spans, s.add)
+	for _, previewer := range scan.Previewers {
+		s.previews = append(s.previews, s.previewOf(previewer))
+	}
+
+	var stopped error
+	err = p.topics.ReadBatches(p.ctx, spans, func(records []*kgo.Record) error {
+		stopped = s.add(records)
+		return stopped
+	})
+	if stopped != nil {
+		return err
+	}
+
+	// The rows that wait come before the error of a later read.
+	return cmp.Or(s.flush(), err)
+}
+
+// previewOf returns a preview without rows. It has no width if a chunk lacks one of the columns.
+func (s *streamScan) previewOf(previewer bounded.Previewer) bounded.Preview {
+	preview := bounded.Preview{Width: len(s.own.used)}
+	for _, column := range previewer.Columns {
+		position := slices.Index(s.own.used, column)
+		if position < 0 {
+			return bounded.Preview{}
+		}
+		preview.Positions = append(preview.Positions, position)
+	}
+	return preview
 }
 
 func (s *streamScan) add(records []*kgo.Record) error {
@@ -95,9 +135,10 @@ func (s *streamScan) add(records []*kgo.Record) error {
 		var err error
 		if s.jobs != nil && s.chunkSize(records[:1]) > 0 {
 			records, err = s.divide(records)
-		} else {
+		} else if err = s.flush(); err == nil {
 			c := s.ring[0]
-			c.records, records = records[:1], records[1:]
+			c.take(records[:1])
+			records = records[1:]
 			s.own.decode(c)
 			err = s.deliver(c)
 		}
@@ -163,33 +204,70 @@ func (s *streamScan) chunkSize(records []*kgo.Record) int {
 	return len(records)
 }
 
-// divide processes records in parallel, and returns the rest from the first one that is too large for a chunk.
+// divide decodes records in parallel, and returns the rest from the first one that is too large for a chunk.
+//
+// It returns as soon as the records are no longer needed, and leaves the rows of the last chunks in the ring. The operators
+// get those while the helpers decode the next batch, so neither has to wait for the other at the start of a batch.
 func (s *streamScan) divide(records []*kgo.Record) ([]*kgo.Record, error) {
-	for started, delivered := 0, 0; ; delivered++ {
-		for started-delivered < len(s.ring) {
+	for {
+		for s.started-s.delivered < len(s.ring) {
 			size := s.chunkSize(records)
 			if size == 0 {
 				break
 			}
 
-			c := s.ring[started%len(s.ring)]
-			c.records, records = records[:size], records[size:]
-			if s.Cutoff != nil {
-				c.limit, c.hasLimit = s.Cutoff.Limit()
-			}
-			s.jobs <- c
-			started++
+			s.start(records[:size])
+			records = records[size:]
 		}
-		if delivered == started {
+
+		for s.decoded < s.started && len(s.chunkAt(s.decoded).done) > 0 {
+			<-s.chunkAt(s.decoded).done
+			s.decoded++
+		}
+		if s.decoded == s.started && s.chunkSize(records[:min(len(records), 1)]) == 0 {
 			return records, nil
 		}
 
-		c := s.ring[delivered%len(s.ring)]
-		s.await(c)
-		if err := s.deliver(c); err != nil {
+		if err := s.deliverNext(); err != nil {
 			return nil, err
 		}
 	}
+}
+
+func (s *streamScan) chunkAt(number int) *chunk { return s.ring[number%len(s.ring)] }
+
+// start leaves some records to any decoder.
+func (s *streamScan) start(records []*kgo.Record) {
+	c := s.chunkAt(s.started)
+	c.take(records)
+	if s.Cutoff != nil {
+		c.limit, c.hasLimit = s.Cutoff.Limit()
+	}
+
+	s.jobs <- c
+	s.started++
+}
+
+// deliverNext passes on the rows of the oldest chunk.
+func (s *streamScan) deliverNext() error {
+	c := s.chunkAt(s.delivered)
+	if s.delivered == s.decoded {
+		s.await(c)
+		s.decoded++
+	}
+
+	s.delivered++
+	return s.deliver(c)
+}
+
+// flush passes on all rows that wait in the ring.
+func (s *streamScan) flush() error {
+	for s.delivered < s.started {
+		if err := s.deliverNext(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // await decodes other chunks until one is done.
@@ -208,7 +286,7 @@ func (s *streamScan) await(c *chunk) {
 
 func (s *streamScan) deliver(c *chunk) error {
 	used, faults := s.own.used, c.faults
-	s.position = Position{Topic: c.records[0].Topic, Partition: c.records[0].Partition}
+	s.position = c.position
 
 	for i := 0; ; i++ {
 		for ; len(faults) > 0 && faults[0].rows == i; faults = faults[1:] {
@@ -216,6 +294,10 @@ func (s *streamScan) deliver(c *chunk) error {
 		}
 		if i == len(c.offsets) {
 			break
+		}
+
+		if i%bounded.PreviewRows == 0 && len(c.offsets) > 1 {
+			s.preview(c.values[i*len(used) : min(i+bounded.PreviewRows, len(c.offsets))*len(used)])
 		}
 
 		for j, v := range c.values[i*len(used):][:len(used)] {
@@ -232,6 +314,15 @@ func (s *streamScan) deliver(c *chunk) error {
 		panic(c.panicked)
 	}
 	return c.err
+}
+
+func (s *streamScan) preview(values []any) {
+	for i, preview := range s.previews {
+		if preview.Width > 0 {
+			preview.Values = values
+			s.Previewers[i].Show(preview)
+		}
+	}
 }
 
 func (s *streamScan) close() {

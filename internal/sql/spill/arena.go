@@ -51,8 +51,13 @@ func (a *arena) get(at ref) []byte {
 	return entry
 }
 
-// touch reads the first byte of an entry. In a loop, the processor waits for many such reads at once.
-func (a *arena) touch(at ref) byte { return a.chunks[at>>32][uint32(at)] }
+// touch brings the beginning of an entry into the cache. In a loop, the processor waits for many such reads at once.
+func (a *arena) touch(at ref) byte {
+	const usualBytes = 48 // of an entry, which may reach into a second line of the cache
+
+	rest := a.chunks[at>>32][uint32(at):]
+	return rest[0] + rest[min(usualBytes, len(rest))-1]
+}
 
 // all returns the entries in the order in which they were added.
 func (a *arena) all() iter.Seq2[ref, []byte] {

@@ -15,6 +15,9 @@ type Store struct {
 	refs     List[ref]
 	buffer   []byte
 	unpacker types.Unpacker
+
+	prefetched []ref
+	touched    byte // only keeps the compiler from dropping reads
 }
 
 // Len returns the number of rows.
@@ -48,4 +51,26 @@ func (s *Store) Read(i int, into types.Row, columns []int) error {
 		into[column] = values[j]
 	}
 	return nil
+}
+
+// Prefetch brings some rows into the processor's cache, which takes much less time than it saves for reading them one by one.
+func (s *Store) Prefetch(rows []uint32) {
+	var touched byte
+
+	s.prefetched = s.prefetched[:0]
+	for _, row := range rows {
+		if i := int(row) - s.first.Len(); i >= 0 {
+			s.prefetched = append(s.prefetched, s.refs.At(i)[0])
+			continue
+		}
+
+		for _, v := range s.first.At(int(row)) {
+			touched += types.Touch(v)
+		}
+	}
+
+	for _, at := range s.prefetched {
+		touched += s.packed.touch(at)
+	}
+	s.touched = touched
 }

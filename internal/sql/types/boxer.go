@@ -69,3 +69,23 @@ func BoxString(text []byte) any {
 	}
 	return string(text)
 }
+
+// Touch reads a byte of the memory that a value or the state of an aggregate refers to, which brings that into the processor's
+// cache. The caller must use the result, or the compiler drops the read.
+func Touch(v any) byte {
+	switch v := v.(type) {
+	case string:
+		if len(v) > 0 {
+			return v[0]
+		}
+	case []byte:
+		if len(v) > 0 {
+			return v[0]
+		}
+	}
+
+	if data := (*[2]*byte)(unsafe.Pointer(&v))[1]; data != nil {
+		return *data
+	}
+	return 0
+}
