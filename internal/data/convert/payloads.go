@@ -4,6 +4,8 @@ import (
 	"errors"
 	"time"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/connect/connectjson"
 	"github.com/klamm/klamm/internal/data/convert/avrovalue"
@@ -12,7 +14,12 @@ import (
 
 // Payloads converts the payloads of one registered schema, for a caller that talks to the registry itself. It is not safe for
 // concurrent use.
-type Payloads struct{ codec codec }
+type Payloads struct {
+	codec codec
+	// fields is for an Avro record, or for the first Protobuf message. It may be nil, and so may those of the messages.
+	fields   *Fields
+	messages map[protoreflect.MessageDescriptor]*Fields
+}
 
 // formatOf returns a format in which null stays null and JSON has decimals as numbers.
 func formatOf(t schema.Type) format {
@@ -43,10 +50,19 @@ func NewPayloads(s schema.Schema) (*Payloads, error) {
 	}
 
 	c, err := f.compile(s)
-	if messages, ok := c.(*protobufCodec); ok {
-		messages.precision = time.Microsecond // Connect's own times have milliseconds
+	p := &Payloads{codec: c}
+	if err != nil {
+		return p, err
 	}
-	return &Payloads{c}, err
+
+	switch c := c.(type) {
+	case *avrovalue.Codec:
+		p.fields = newAvroFields(c)
+	case *protobufCodec:
+		c.precision = time.Microsecond // Connect's own times have milliseconds
+		p.messages = map[protoreflect.MessageDescriptor]*Fields{}
+	}
+	return p, nil
 }
 
 // Schema returns the schema of the values. message names a Protobuf message, and "" means the first.

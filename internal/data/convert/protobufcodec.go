@@ -185,23 +185,37 @@ func (c *protobufCodec) Read(payload []byte) (*connect.Schema, any, error) {
 
 func (c *protobufCodec) readMessage(s *connect.Schema, m protoreflect.Message) (_ any, err error) {
 	mapped, v := c.messages[m.Descriptor()], connect.NewStruct(s)
-	for i, oneof := range mapped.oneofs {
-		if f := m.WhichOneof(oneof); f != nil {
-			union := connect.NewStruct(s.Fields[i].Schema)
-			j := union.Schema.FieldIndex(string(f.Name()))
-			if union.Values[j], err = c.readField(union.Schema.Fields[j].Schema, m, f); err != nil {
-				return nil, values.InField(string(f.Name()), err)
-			}
-			v.Values[i] = union
-		}
-	}
-	for i, f := range mapped.fields {
-		i += len(mapped.oneofs)
-		if v.Values[i], err = c.readField(s.Fields[i].Schema, m, f); err != nil {
-			return nil, values.InField(string(f.Name()), err)
+	for i := range v.Values {
+		if v.Values[i], err = c.readMember(mapped, m, i); err != nil {
+			return nil, err
 		}
 	}
 	return v, nil
+}
+
+// readMember returns a field of the message's Connect schema.
+func (c *protobufCodec) readMember(mapped *protoMessage, m protoreflect.Message, i int) (v any, err error) {
+	s := mapped.schema.Fields[i].Schema
+
+	if i >= len(mapped.oneofs) {
+		f := mapped.fields[i-len(mapped.oneofs)]
+		if v, err = c.readField(s, m, f); err != nil {
+			return nil, values.InField(string(f.Name()), err)
+		}
+		return v, nil
+	}
+
+	f := m.WhichOneof(mapped.oneofs[i])
+	if f == nil {
+		return nil, nil
+	}
+
+	union := connect.NewStruct(s)
+	j := s.FieldIndex(string(f.Name()))
+	if union.Values[j], err = c.readField(s.Fields[j].Schema, m, f); err != nil {
+		return nil, values.InField(string(f.Name()), err)
+	}
+	return union, nil
 }
 
 func (c *protobufCodec) readField(s *connect.Schema, m protoreflect.Message, f protoreflect.FieldDescriptor) (_ any, err error) {

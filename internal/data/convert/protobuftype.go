@@ -24,6 +24,14 @@ type protoMessage struct {
 	nodes  int                            // how many types it expands to
 }
 
+// isPartOf reports whether a number of the message belongs to a field of its schema.
+func (m *protoMessage) isPartOf(field int, number protoreflect.FieldNumber) bool {
+	if field < len(m.oneofs) {
+		return m.oneofs[field].Fields().ByNumber(number) != nil
+	}
+	return m.fields[field-len(m.oneofs)].Number() == number
+}
+
 func (c *protobufCodec) messageOf(d protoreflect.MessageDescriptor) (*protoMessage, error) {
 	if m, seen := c.messages[d]; m != nil {
 		return m, nil

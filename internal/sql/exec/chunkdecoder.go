@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/sql/bounded"
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/eval"
@@ -102,6 +103,8 @@ func (d *chunkDecoder) decode(c *chunk) {
 			isNeeded = d.isNeeded(record) && d.decodeValue(record)
 		case takesShortcuts && d.decodeValue(record):
 			isNeeded = d.isNeeded(record)
+		case c.err != nil:
+			return
 		default:
 			var isRow bool
 			if isRow, c.err = d.decodeRecord(record); c.err != nil {
@@ -135,7 +138,8 @@ func (d *chunkDecoder) skim(record *kgo.Record) bool {
 	return false
 }
 
-// decodeValue is a shortcut for decodeRecord. It reports false for a record that gives no row.
+// decodeValue is a shortcut for decodeRecord. It reports false for a record that gives no row, and ends the chunk in an outage,
+// so that the registry is not awaited twice.
 func (d *chunkDecoder) decodeValue(record *kgo.Record) bool {
 	if record.Value == nil {
 		return false
@@ -144,7 +148,11 @@ func (d *chunkDecoder) decodeValue(record *kgo.Record) bool {
 	d.clearValues()
 	d.reader.mismatch = nil
 
-	present, err := d.reader.values.Decode(d.ctx, nil, record.Value, d.row)
+	present, err := d.reader.values.Decode(d.ctx, LastHeader(record.Headers, schema.ValueHeader), record.Value, d.row)
+	if err != nil && format.IsOutage(err) {
+		at := Position{record.Topic, record.Partition, record.Offset}
+		d.current.err = Fault{at, Unreadable, d.reader.unreadableValue(err)}
+	}
 	if !present || err != nil || d.reader.checkExact(record, d.row) != nil {
 		return false
 	}

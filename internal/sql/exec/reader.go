@@ -116,10 +116,10 @@ func (q *query) newReader(s *plan.Read, skimmed ...int) *reader {
 	return r
 }
 
-// needsOnlyValue reports whether a row depends on nothing but the bytes of its record's value.
+// needsOnlyValue reports whether a row depends on nothing but its record's value, and the header that names its schema.
 func (r *reader) needsOnlyValue() bool {
 	needsKey := len(r.keyIndexes) > 0 || r.Window != nil || r.wantsKey
-	return !needsKey && !r.usesMetadata && r.timeOf == nil && r.values != nil && !r.Value.Format.UsesRegistry()
+	return !needsKey && !r.usesMetadata && r.timeOf == nil && r.values != nil
 }
 
 // skipUnusedKey makes the reader ignore keys that the query does not use, if no key can be unreadable.
@@ -210,6 +210,13 @@ func (r *reader) unreadableKey(reason error) error {
 	return keyError{fmt.Errorf("the key is not readable as %s: %w", r.Key.Format, reason)}
 }
 
+func (r *reader) unreadableValue(reason error) error {
+	if format.IsMalformed(reason) {
+		reason = malformedValue{reason}
+	}
+	return fmt.Errorf("the value is not readable as %s: %w", r.Value.Format, reason)
+}
+
 // decode reads a record into a key and a row, whose values must be NULL. It reports false for a null value. The row also gets the
 // columns of the key. A null key has no values.
 func (r *reader) decode(ctx context.Context, record *kgo.Record, k *Key, row types.Row) (present bool, err error) {
@@ -262,10 +269,7 @@ func (r *reader) decode(ctx context.Context, record *kgo.Record, k *Key, row typ
 	}
 
 	if valueErr != nil {
-		if format.IsMalformed(valueErr) {
-			valueErr = malformedValue{valueErr}
-		}
-		err = errors.Join(err, fmt.Errorf("the value is not readable as %s: %w", r.Value.Format, valueErr))
+		err = errors.Join(err, r.unreadableValue(valueErr))
 	}
 
 	if err == nil && present {

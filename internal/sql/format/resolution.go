@@ -127,7 +127,7 @@ func (c *schemaCodec) loadReaderSchema(ctx context.Context) (err error) {
 	}
 
 	c.expected = map[*types.Type]*connect.Schema{}
-	c.fields = nil
+	c.fields, c.columnsOf = nil, nil
 	if err == nil {
 		c.expect(c.json.read.t, reader.schema)
 	}

@@ -23,8 +23,14 @@ type schemaCodec struct {
 
 	writer  *schemaWriter
 	readers map[schema.Header]*convert.Payloads
-	fields  fieldMatcher
-	buffer  []byte
+	// lastReader is that of lastHeader, or nil.
+	lastReader *convert.Payloads
+	lastHeader schema.Header
+	fields     fieldMatcher
+	// columns says where the used ones are in the records of the schema columnsOf.
+	columns   []splitColumn
+	columnsOf *connect.Schema
+	buffer    []byte
 	// expected has the reader's schema for each part of the columns. It is nil until a record lacks a field.
 	expected map[*types.Type]*connect.Schema
 	// decoded is the schema of the current record, and mismatch how that record differs from guessed columns.
@@ -204,6 +210,10 @@ func (c *schemaCodec) Decode(ctx context.Context, header, data []byte, into type
 	if err != nil {
 		return false, err
 	}
+	if !c.Unwrapped && c.decodeFields(payloads.Fields(payload), into) {
+		return true, nil
+	}
+
 	c.decodedFields = 0
 	c.mismatch = nil
 	s, v, err := payloads.Read(payload)
@@ -238,8 +248,11 @@ func (c *schemaCodec) reader(ctx context.Context, header, data []byte) (_ *conve
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w; declare the format in which the topic was written", malformedError{err})
 	}
-	if c.readers[h] != nil {
-		return c.readers[h], payload, nil
+	if c.lastReader == nil || h != c.lastHeader {
+		c.lastReader, c.lastHeader = c.readers[h], h
+	}
+	if c.lastReader != nil {
+		return c.lastReader, payload, nil
 	}
 	if c.Registry == nil {
 		return nil, nil, ErrNoRegistry

@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/data/convert/internal/mapping"
 	"github.com/klamm/klamm/internal/data/schema"
+	avroschema "github.com/klamm/klamm/internal/data/schema/avro"
 	"github.com/klamm/klamm/internal/data/values"
 )
 
@@ -179,6 +180,20 @@ func (c *Codec) ReadDatum(datum []byte) (any, error) {
 		return nil, err
 	}
 	return (&avroReader{in: datum, defaults: c.Defaults}).read(c.root)
+}
+
+// NewSplitter returns nil unless the values are records.
+func (c *Codec) NewSplitter() *avroschema.Splitter {
+	return c.registered.(*avroschema.Schema).NewSplitter()
+}
+
+// ReadField returns a field of a record from the start of some bytes, which its splitter has accepted.
+func (c *Codec) ReadField(i int, encoded []byte) (any, error) {
+	v, err := (&avroReader{in: encoded, defaults: c.Defaults}).read(c.root.children[i])
+	if v == nil && err == nil {
+		v = c.Defaults.For(c.root.schema.Fields[i])
+	}
+	return v, err
 }
 
 // avroReader reads a payload that is known to be valid.
