@@ -13,6 +13,7 @@ import (
 
 	"github.com/klamm/klamm/internal/sql/format"
 	"github.com/klamm/klamm/internal/sql/types"
+	"github.com/klamm/klamm/internal/testing/mutate"
 )
 
 // A codec remembers the members of the last record, which must not change how it reads the next.
@@ -154,4 +155,37 @@ func TestBoxedValuesAreOrdinaryOnes(t *testing.T) {
 	if !slices.EqualFunc(got, want, slices.Equal) {
 		t.Errorf("got %v, want %v", got, want)
 	}
+}
+
+// A new codec reads nested values and escapes with its scanner, and an experienced one with its shortcuts.
+func FuzzNestedJSONIsReadTheSameAfterItsLike(f *testing.F) {
+	const usual = `{"U":{"N":"Zoë \"M\"","G":{"X":-1.5,"Y":2}},"skipped": [{"a": [1, 2.5,"\u00e9東京"],"b":{}},[],null],"T":"a\nb"}`
+	mutate.Add(f, 20_000, usual)
+
+	text, double := types.Of(types.KindString), types.Of(types.KindDouble)
+	point := types.StructOf(types.Field{Name: "X", Type: double}, types.Field{Name: "Y", Type: types.Of(types.KindInt)})
+	user := types.StructOf(types.Field{Name: "N", Type: text}, types.Field{Name: "G", Type: point})
+	columns := []types.Field{{Name: "U", Type: user}, {Name: "T", Type: text}}
+
+	f.Fuzz(func(t *testing.T, record string) {
+		decodeLast := func(records ...string) string {
+			var mismatch, err error
+			guess := &format.Guess{OnMismatch: func(err error) { mismatch = err }}
+			codec := format.New(format.Options{Spec: format.Spec{Format: format.JSON}, Columns: columns, Guess: guess})
+
+			var row types.Row
+			for _, record := range records {
+				row = make(types.Row, len(columns))
+				_, err = codec.Decode(t.Context(), nil, []byte(record), row)
+			}
+			if err != nil {
+				return err.Error()
+			}
+			return fmt.Sprintf("%#v %v", row, format.ChangesValue(mismatch))
+		}
+
+		if got, want := decodeLast(usual, record), decodeLast(record); got != want {
+			t.Fatalf("%q gave %s, want %s", record, got, want)
+		}
+	})
 }

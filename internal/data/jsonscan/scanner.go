@@ -129,10 +129,10 @@ func (s *Scanner) Text() []byte {
 // validQuoted is Quoted for a string that has to be UTF-8.
 func (s *Scanner) validQuoted() (quoted []byte, escaped bool) {
 	if s.Peek() == '"' {
-		if end := PlainEnd(s.Data, s.Pos+1); end >= 0 {
+		if end, escaped := ValidEnd(s.Data, s.Pos+1); end >= 0 {
 			quoted = s.Data[s.Pos:end]
 			s.Pos = end
-			return quoted, false
+			return quoted, escaped
 		}
 	}
 

@@ -106,3 +106,17 @@ func TestPlainEndSeesEachByteOfALongString(t *testing.T) {
 		}
 	}
 }
+
+func TestValidEndAcceptsExactlyTheCharactersOfUTF8(t *testing.T) {
+	edges := []byte{'a', 0x7f, 0x80, 0x8f, 0x90, 0x9f, 0xa0, 0xbf, 0xc0, 0xff}
+
+	for first := byte(0x80); first != 0; first++ {
+		for i := range len(edges) * len(edges) * len(edges) {
+			content := []byte{first, edges[i%len(edges)], edges[i/len(edges)%len(edges)], edges[i/len(edges)/len(edges)]}
+
+			if end, _ := jsonscan.ValidEnd(append(content, '"'), 0); (end > 0) != utf8.Valid(content) {
+				t.Fatalf("%x ends at %d", content, end)
+			}
+		}
+	}
+}

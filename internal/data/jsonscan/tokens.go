@@ -19,21 +19,59 @@ func Unquote(quoted []byte) string {
 // PlainEnd returns the position after the closing quote of a string whose content begins at start, if that content is UTF-8 and
 // has neither escapes nor control characters. Otherwise it returns -1.
 func PlainEnd(data []byte, start int) int {
-	// Most strings are ASCII, and need no second pass.
-	end := start + asciiPrefix(data[start:min(start+longBytes, len(data))])
-	if end == start+longBytes {
-		end += longASCIIPrefix(data[end:])
+	if end, escaped := ValidEnd(data, start); !escaped {
+		return end
 	}
-	if end < len(data) && data[end] == '"' {
-		return end + 1
+	return -1
+}
+
+// ValidEnd is PlainEnd for a string that may have escapes.
+func ValidEnd(data []byte, start int) (end int, escaped bool) {
+	// Most strings are ASCII.
+	pos := start + asciiPrefix(data[start:min(start+longBytes, len(data))])
+	if pos == start+longBytes {
+		pos += longASCIIPrefix(data[pos:])
 	}
 
-	rest := end
-	end += PlainPrefix(data[rest:])
-	if end == len(data) || data[end] != '"' || !utf8.Valid(data[rest:end]) {
-		return -1
+	for pos < len(data) {
+		size := 1
+		switch c := data[pos]; {
+		case c == '"':
+			return pos + 1, escaped
+		case c >= utf8.RuneSelf:
+			size = runeSize(data[pos:])
+		case c == '\\':
+			size, escaped = escapeSize(data[pos:]), true
+		case c < ' ':
+			size = 0
+		case pos+8 <= len(data):
+			size = firstMarked(Stops(binary.LittleEndian.Uint64(data[pos:])))
+		}
+
+		if size == 0 {
+			break
+		}
+		pos += size
 	}
-	return end + 1
+
+	return -1, false
+}
+
+// runeSize returns the length of the character beyond ASCII at the start of b, or 0 if that is not UTF-8.
+func runeSize(b []byte) int {
+	// These first bytes allow any continuation bytes, and cover nearly all scripts.
+	switch first := b[0]; {
+	case len(b) < 3 || utf8.RuneStart(b[1]):
+	case first >= 0xc2 && first <= 0xdf:
+		return 2
+	case first >= 0xe1 && first <= 0xec && !utf8.RuneStart(b[2]):
+		return 3
+	}
+
+	if _, size := utf8.DecodeRune(b); size > 1 {
+		return size
+	}
+	return 0
 }
 
 const (

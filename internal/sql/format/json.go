@@ -39,6 +39,8 @@ func newJSONCodec(o Options) *jsonCodec {
 		c.read.positions, c.read.skimmed = o.Positions, o.Skimmed
 	}
 
+	c.read.markSimple(simpleDepth)
+
 	caches := o.Bulk && o.usedColumns() <= mostCachedColumns
 	for _, field := range c.read.fields {
 		field.cache.mayGrow = caches
@@ -148,6 +150,8 @@ type jsonReader struct {
 	// positions and skimmed are as in Options for the members of a record, and otherwise nil.
 	positions, skimmed []int
 	isSkimming         bool
+	// isSimple says that simpleStruct may read the values.
+	isSimple bool
 	// integer says that a whole number in JSON is the value, or its days or milliseconds.
 	integer bool
 	// watchesFraction says that a time with more digits than its type has is a mismatch.
@@ -408,7 +412,7 @@ func (r *jsonReader) members(s *jsonScanner, first int, into types.Row) {
 	var namedExactly map[int]bool // found only when members compete for a field
 	wantsAll := s.guess != nil && (r.positions == nil || s.guess.AllMembers)
 	for i := first; ; i++ {
-		if before := i; s.Depth < schema.MaxPayloadDepth {
+		if before := i; s.Depth < schema.MaxPayloadDepth-2*simpleDepth {
 			i, s.Pos = r.expectedMembers(s.Data, i, s.Pos, into)
 			if before == 0 && i > 0 {
 				s.Depth++

@@ -84,7 +84,7 @@ func (r *jsonReader) simpleMember(m *jsonMember, data []byte, into types.Row) in
 	case m.target >= 0:
 		return -1 // it competes with an earlier member
 	}
-	return simpleEnd(data)
+	return nestedEnd(data, simpleDepth)
 }
 
 // setSource prepares expectedMembers.
@@ -94,11 +94,12 @@ func (m *jsonMember) setSource(source []byte) {
 	m.mask = head{lowBytes(len(source)), lowBytes(max(len(source)-8, 0))}
 }
 
-// simpleEnd returns the position after a string without escapes, a short number or a literal. Otherwise it is -1.
+// simpleEnd returns the position after a string, a short number or a literal. Otherwise it is -1.
 func simpleEnd(data []byte) int {
 	switch data[0] {
 	case '"':
-		return jsonscan.PlainEnd(data, 1)
+		end, _ := jsonscan.ValidEnd(data, 1)
+		return end
 	case 't':
 		return wordEnd(data, "true")
 	case 'f':
@@ -119,7 +120,8 @@ func wordEnd(data []byte, word string) int {
 	return end
 }
 
-func endsMember(c byte) bool { return c == ',' || c == '}' }
+// endsMember reports whether a byte ends a member or an element.
+func endsMember(c byte) bool { return c == ',' || c == '}' || c == ']' }
 
 // shortNumber reads a number of up to 18 digits without an exponent, which is n × 10^-scale. Otherwise end is -1.
 func shortNumber(data []byte) (n int64, scale, end int) {
@@ -152,15 +154,15 @@ func shortNumber(data []byte) (n int64, scale, end int) {
 	return n, scale, end
 }
 
-// simpleValue reads a string without escapes, a short number or a literal, and returns the position after it. It
+// simpleValue reads a string, a short number, a literal or an object of such values, and returns the position after it. It
 // returns -1, and leaves the value to the general code, if that might report something.
 func (r *jsonReader) simpleValue(data []byte, into *any) (end int) {
 	var v any
 	switch first := data[0]; first {
 	case '"':
-		if end = jsonscan.PlainEnd(data, 1); end >= 0 {
-			v = r.simpleText(data, 1, end-1)
-		}
+		v, end = r.simpleString(data)
+	case '{':
+		v, end = r.simpleStruct(data)
 	case 'n':
 		if end = simpleEnd(data); end >= 0 {
 			*into = nil
@@ -179,6 +181,19 @@ func (r *jsonReader) simpleValue(data []byte, into *any) (end int) {
 	}
 	*into = v
 	return end
+}
+
+// simpleString returns the value of a string or nil, and the position after it.
+func (r *jsonReader) simpleString(data []byte) (_ any, end int) {
+	end, escaped := jsonscan.ValidEnd(data, 1)
+	switch {
+	case end < 0 || escaped && r.class != texts:
+		return nil, -1
+	case escaped:
+		return jsonscan.Unquote(data[:end]), end
+	}
+
+	return r.simpleText(data, 1, end-1), end
 }
 
 // simpleText returns the value of the string from start to before end, or nil.

@@ -1,9 +1,6 @@
 package format
 
-import (
-	"github.com/klamm/klamm/internal/data/jsonscan"
-	"github.com/klamm/klamm/internal/sql/types"
-)
+import "github.com/klamm/klamm/internal/sql/types"
 
 // Skimmer is a Codec that can read a few columns of a record for less than all of them cost. A query that drops most
 // records by those columns then has to decode only the others.
@@ -45,7 +42,7 @@ func (r *jsonReader) fitting(w *window) int {
 // fittingEnd is simpleValue that leaves out a text, because that always fits.
 func (r *jsonReader) fittingEnd(data []byte, into *any) int {
 	if data[0] == '"' && r.class == texts {
-		return jsonscan.PlainEnd(data, 1)
+		return simpleEnd(data)
 	}
 	return r.simpleValue(data, into)
 }
