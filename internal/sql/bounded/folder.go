@@ -58,6 +58,9 @@ func (f *folder) result(current frame) (any, error) {
 	}
 
 	for _, s := range missing {
+		if s.rows() == 0 {
+			continue
+		}
 		if err := f.addSpan(s); err != nil {
 			return nil, err
 		}
@@ -156,8 +159,11 @@ func (f *folder) node(s span) (any, error) {
 
 func (f *folder) addRows(state *any, s span) error {
 	for i := s.start; i < s.end; i++ {
-		if err := f.partition.space.Err(); err != nil {
-			return err
+		// The partition checks for each of its rows, which is often enough for a small frame.
+		if (i-s.start)%smallFrame == smallFrame-1 {
+			if err := f.partition.space.Err(); err != nil {
+				return err
+			}
 		}
 
 		row := f.partition.rows.At(i)

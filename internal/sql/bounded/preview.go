@@ -72,6 +72,9 @@ func (t *previewTarget) during(in source, show func(Preview)) source {
 func (t *previewTarget) of(exprs []*check.Expr) []Previewer {
 	p := Previewer{target: t}
 	for _, e := range exprs {
+		if e.Op == check.OpCast && e.Type.IsInteger() && e.Args[0].Type.IsInteger() { // the key stays the same
+			e = e.Args[0]
+		}
 		if e.Op != check.OpColumn {
 			return nil
 		}

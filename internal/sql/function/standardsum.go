@@ -72,8 +72,8 @@ func summing(t totals, finish finisher) func(*Call) (*Aggregator, error) {
 			}
 
 			v, err := finish(count, sum)
-			if d, isDecimal := v.(types.Decimal); isDecimal {
-				return types.StandardCast(d.Type(), c.Result)(d)
+			if _, isDecimal := v.(types.Decimal); isDecimal {
+				return types.CastNumber(v, c.Result)
 			}
 			return v, err
 		}), nil

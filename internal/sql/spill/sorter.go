@@ -145,11 +145,10 @@ func (s *Sorter) write(c entryCursor) (*Run, error) {
 	}
 }
 
-// Sorted returns the rows in order. Call it once, after the last Add.
+// Sorted returns the rows in order. Call it once, after the last Add. The caller must close the result.
 func (s *Sorter) Sorted() (*SortedRows, error) {
 	if s.runs == nil {
-		sorted, err := s.sort()
-		return &SortedRows{sorter: s, entries: sorted}, err
+		return s.rowsInMemory()
 	}
 	if err := s.spill(); err != nil {
 		return nil, err

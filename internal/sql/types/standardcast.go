@@ -20,7 +20,7 @@ func StandardCast(from, to Type) Conversion {
 	case from.Kind == KindString && (!to.IsNested() || to.Kind == KindArray && !to.Elem.IsNested()):
 		return func(v any) (any, error) { return parseStandard(v.(string), to) }
 	case from.IsNumber() && to.IsNumber():
-		return func(v any) (any, error) { return castStandardNumber(v, to) }
+		return func(v any) (any, error) { return CastNumber(v, to) }
 	case from.Kind == KindInt && to.Kind == KindBoolean:
 		return func(v any) (any, error) { return v != int32(0), nil }
 	case from.Kind == KindBoolean && to.Kind == KindInt:
@@ -47,7 +47,8 @@ func StandardCast(from, to Type) Conversion {
 // RangeError returns the error for a result that does not fit a type.
 func RangeError(t Type) error { return fmt.Errorf("%w for %s", ErrOutOfRange, t) }
 
-func castStandardNumber(v any, to Type) (any, error) {
+// CastNumber is StandardCast from any number to a type of numbers.
+func CastNumber(v any, to Type) (any, error) {
 	switch to.Kind {
 	case KindDouble:
 		f := Float(v)
@@ -105,7 +106,7 @@ func castJSON(text string, to Type) (any, error) {
 		return text == "true", nil
 	case to.IsNumber() && isNumber:
 		if d, err := ParseDecimal(text); err == nil {
-			return castStandardNumber(d, to)
+			return CastNumber(d, to)
 		}
 	}
 

@@ -107,7 +107,7 @@ func parseStandard(text string, to Type) (any, error) {
 	default:
 		d, err := ParseDecimal(text)
 		if err == nil && (to.Kind == KindDecimal || !strings.ContainsAny(text, ".eE")) {
-			return castStandardNumber(d, to)
+			return CastNumber(d, to)
 		}
 	}
 
