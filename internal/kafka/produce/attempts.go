@@ -16,23 +16,25 @@ const (
 	// The first delay is short, because the usual cause is a coordinator that is still ending the previous transaction.
 	firstRetryDelay = 2 * time.Millisecond
 	maxRetryDelay   = 250 * time.Millisecond
-	// missingTopicTimeout is how long brokers may take to learn of a new topic or partition.
-	missingTopicTimeout = 5 * time.Second
+
+	defaultMissingTimeout = 5 * time.Second
 )
 
 var errIncomplete = errors.New("the broker's response is incomplete")
 
 // attempts decides whether and when a request is repeated.
 type attempts struct {
-	deadline     time.Time // zero without a limit
-	missingSince time.Time
-	delays       backoff.Backoff
+	deadline       time.Time // zero without a limit
+	missingTimeout time.Duration
+	sent           int64 // how many requests with the batch have failed
+	missingSince   time.Time
+	delays         backoff.Backoff
 }
 
-func newAttempts(timeout time.Duration) *attempts {
-	a := &attempts{delays: backoff.New(firstRetryDelay, maxRetryDelay)}
-	if timeout > 0 {
-		a.deadline = time.Now().Add(timeout)
+func (w *Writer) newAttempts() *attempts {
+	a := &attempts{delays: backoff.New(firstRetryDelay, maxRetryDelay), missingTimeout: w.o.MissingTimeout}
+	if w.o.Timeout > 0 {
+		a.deadline = time.Now().Add(w.o.Timeout)
 	}
 	return a
 }
@@ -57,7 +59,7 @@ func (a *attempts) staysMissing(err error) bool {
 	if a.missingSince.IsZero() {
 		a.missingSince = time.Now()
 	}
-	return time.Since(a.missingSince) > missingTopicTimeout
+	return time.Since(a.missingSince) > a.missingTimeout
 }
 
 // wait sleeps until the next attempt. It returns false if ctx has ended.
@@ -65,7 +67,7 @@ func (a *attempts) wait(ctx context.Context) bool { return a.delays.Wait(ctx) }
 
 // retry repeats a request while its error may pass, and returns the last one.
 func (w *Writer) retry(ctx context.Context, request func() error) error {
-	attempts := newAttempts(w.o.Timeout)
+	attempts := w.newAttempts()
 	for {
 		err := request()
 		if err == nil || !attempts.allow(err) || !attempts.wait(ctx) {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -18,18 +19,28 @@ const headerOverhead = 2 * binary.MaxVarintLen32
 
 // batch has consecutive records of a partition.
 type batch struct {
-	partition  *partition
-	builder    record.Builder
-	sequence   int32   // of the first record
-	timestamps []int64 // only for a topic with onWritten
-	bytes      int     // its share of the writer's buffer
-	buffer     *[]byte // the builder's memory
-	lastBytes  int     // the key and the value of the last record
-	lingerEnd  time.Time
-	sealed     bool // it has been sent, so it must not change
+	partition    *partition
+	builder      record.Builder
+	sequence     int32    // of the first record
+	timestamps   []int64  // only for a topic with onWritten
+	tickets      []Ticket // only for a writer with OnOutcome
+	contentBytes int      // of the keys and values
+	bytes        int      // its share of the writer's buffer
+	buffer       *[]byte  // the builder's memory
+	lastBytes    int      // the key and the value of the last record
+	started      time.Time
+	lingerEnd    time.Time
+	sealed       bool // it has been sent, so it must not change
+
+	// encoding guards what follows. A full batch is encoded in the background, perhaps until after its turn has come.
+	encoding      sync.Mutex
+	encoded       []byte
+	encodedBuffer *[]byte // the memory of encoded, if that is compressed
+	encodedAfter  int     // so many refusals
+	released      bool    // the buffers belong to other batches
 
 	// These belong to the request while the batch is in flight.
-	encoded    []byte
+	refusals   int    // for the size of its only record
 	result     result // of the last attempt
 	unanswered bool   // an attempt may still be on its way
 }
@@ -67,7 +78,8 @@ func (b *batch) reserve(size int, buffers *bufferPool) {
 func (b *batch) add(r *kgo.Record, minBytes int) int {
 	timestamp := r.Timestamp.UnixMilli()
 	if r.Timestamp.IsZero() {
-		timestamp = time.Now().UnixMilli()
+		// time.Now reads two clocks, and time.Since only one.
+		timestamp = (b.started.UnixNano() + int64(time.Since(b.started))) / int64(time.Millisecond)
 	}
 
 	before := b.builder.Size()
@@ -82,6 +94,7 @@ func (b *batch) add(r *kgo.Record, minBytes int) int {
 // noteRecord accounts for the builder's last record.
 func (b *batch) noteRecord(timestamp int64, bytes int) {
 	b.lastBytes = bytes
+	b.contentBytes += bytes
 	if b.partition.topic.onWritten != nil {
 		b.timestamps = append(b.timestamps, timestamp)
 	}
@@ -92,11 +105,17 @@ func (b *batch) split(id identity, buffers *bufferPool) (pieces []*batch) {
 	var piece *batch
 	sequence := b.sequence
 
+	// An encoding that has not begun must not write to the header while it is read here.
+	b.encoding.Lock()
+	b.released = true
 	plain, _ := b.builder.Finish() // only its compression could fail
+	b.encoding.Unlock()
+
 	err := plain.Each(nil, len(plain), func(r record.Record) error {
 		size := len(r.Key) + len(r.Value) + len(r.Headers)
 		if piece == nil || !piece.hasRoom(size) {
 			piece = newBatch(b.partition, id, sequence)
+			piece.started = b.started
 			pieces = append(pieces, piece)
 		}
 
@@ -112,8 +131,15 @@ func (b *batch) split(id identity, buffers *bufferPool) (pieces []*batch) {
 		panic(fmt.Sprintf("produce: a batch cannot be read again: %v", err))
 	}
 
+	if tickets := b.tickets; len(tickets) > 0 {
+		for _, piece := range pieces {
+			count := piece.builder.Count()
+			piece.tickets, tickets = tickets[:count:count], tickets[count:]
+		}
+	}
+
 	pieces[0].unanswered = b.unanswered
-	buffers.put(b.buffer)
+	b.release(buffers)
 	return pieces
 }
 
@@ -122,11 +148,15 @@ func (b *batch) tooLarge(refusal error) error {
 	return fmt.Errorf("%w; a record has %d bytes", refusal, b.lastBytes)
 }
 
-// encode completes the batch, unless an earlier attempt has. compressor may be nil.
-func (b *batch) encode(compressor kgo.Compressor) {
-	if b.encoded != nil {
+// encode completes the batch, unless that has been done after as many refusals. compressor may be nil.
+func (b *batch) encode(compressor kgo.Compressor, refusals int, buffers *bufferPool) {
+	b.encoding.Lock()
+	defer b.encoding.Unlock()
+
+	if b.encoded != nil && b.encodedAfter >= refusals || b.released {
 		return
 	}
+	b.encodedAfter = refusals
 
 	plain, _ := b.builder.Finish() // only its compression could fail
 	b.encoded = plain
@@ -134,8 +164,11 @@ func (b *batch) encode(compressor kgo.Compressor) {
 		return
 	}
 
+	scratch := buffers.get(len(plain) + len(plain)/64) // the codecs ask for a little more than their input
+	defer buffers.put(scratch)
+
 	// Records that do not compress would grow, perhaps beyond the topic's limit.
-	compressed, codec := compressor.Compress(new(bytes.Buffer), plain.Records())
+	compressed, codec := compressor.Compress(bytes.NewBuffer((*scratch)[:0]), plain.Records())
 	saved := len(plain.Records()) - len(compressed)
 	if compressed == nil || saved <= 0 {
 		return
@@ -147,8 +180,19 @@ func (b *batch) encode(compressor kgo.Compressor) {
 	fields.Length -= int32(saved)
 	fields.Records = compressed
 
-	b.encoded = fields.AppendTo(make([]byte, 0, len(plain)-saved)) // a split needs the plain records
+	b.encodedBuffer = buffers.get(len(plain) - saved) // a split needs the plain records
+	b.encoded = fields.AppendTo((*b.encodedBuffer)[:0])
 	record.Batch(b.encoded).Seal()
+}
+
+// release returns the memory of a batch that is of no further use.
+func (b *batch) release(buffers *bufferPool) {
+	b.encoding.Lock()
+	defer b.encoding.Unlock()
+
+	b.released = true
+	buffers.put(b.buffer)
+	buffers.put(b.encodedBuffer)
 }
 
 func headersOf(r *kgo.Record) []record.Header {

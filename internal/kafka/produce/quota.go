@@ -8,6 +8,8 @@ const (
 	// minRecordBytes is the least that a record takes of a full window. Small records would otherwise fill it faster than a
 	// commit empties it.
 	minRecordBytes = 400
+	// minBulkRecordBytes replaces it where there is no commit. It covers a record's ticket.
+	minBulkRecordBytes = 32
 	// longWait is the age of an acknowledged batch from which a window is large enough for the link.
 	longWait = 2 * time.Second
 	// longThrottle is the pause from which a window is too large for the quota.
@@ -21,6 +23,8 @@ const (
 type window struct {
 	bytes    int
 	maxBytes int
+	// fullRecordBytes is the least that a record takes of a full window.
+	fullRecordBytes int64
 	// recordBytes is the least that a record takes. It follows the size, so that the window always holds as many small records.
 	recordBytes int
 	// filled says that a record had to wait since the last flush. Light traffic proves nothing about the quota.
@@ -28,9 +32,15 @@ type window struct {
 }
 
 func newWindow(maxBytes int) window {
-	w := window{maxBytes: maxBytes}
+	w := window{maxBytes: maxBytes, fullRecordBytes: minRecordBytes}
 	w.resize(firstWindowBytes)
 	return w
+}
+
+// open gives the window its full size at once, for Options.Bulk.
+func (w *window) open() {
+	w.fullRecordBytes = minBulkRecordBytes
+	w.resize(w.maxBytes)
 }
 
 // adapt takes the result of a request, and the age of its oldest batch.
@@ -45,7 +55,7 @@ func (w *window) adapt(writtenBytes int, age, throttle time.Duration) {
 
 func (w *window) resize(bytes int) {
 	w.bytes = min(max(bytes, minWindowBytes), w.maxBytes)
-	w.recordBytes = int(minRecordBytes * int64(w.bytes) / int64(w.maxBytes))
+	w.recordBytes = int(w.fullRecordBytes * int64(w.bytes) / int64(w.maxBytes))
 }
 
 // throttleClock runs while at least one broker has told the writer to pause (KIP-219).

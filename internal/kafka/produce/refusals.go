@@ -52,6 +52,7 @@ func (w *Writer) dropRefused(p *partition, err error) {
 		}
 	}
 
+	w.report(p.refusal.Err, p.batches...)
 	p.batches = nil
 	p.attempts = nil
 	p.delay = nil

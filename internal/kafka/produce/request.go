@@ -7,13 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// replicationTimeout is how long a leader waits for its followers.
-const replicationTimeout = 5 * time.Second
+const defaultReplicationTimeout = 5 * time.Second
 
 // request is a Writer's request to one leader.
 type request struct {
 	Request
 	batches map[topicPartition]*batch
+	bytes   int // of the batches
 	// throttle is how long the leader wants no other request.
 	throttle time.Duration
 }
@@ -32,9 +32,9 @@ type topicPartition struct {
 	partition int32
 }
 
-func newRequest(transactionalID string) *request {
+func newRequest(o *Options) *request {
 	return &request{
-		Request: Request{Timeout: replicationTimeout, TransactionalID: transactionalID},
+		Request: Request{Timeout: o.ReplicationTimeout, TransactionalID: o.TransactionalID},
 		batches: map[topicPartition]*batch{},
 	}
 }
@@ -43,6 +43,7 @@ func newRequest(transactionalID string) *request {
 func (q *request) add(b *batch) {
 	p, t := b.partition, b.partition.topic
 	q.batches[topicPartition{t.name, p.index}] = b
+	q.bytes += b.bytes
 	q.Appends = append(q.Appends, Append{Topic: t.name, TopicID: t.id, Partition: p.index})
 }
 

@@ -58,18 +58,34 @@ type Answer struct {
 	// Err is the leader's error code, or ErrNoAnswer. Message is what the leader has added to the code, if anything.
 	Err     error
 	Message string
+	// Culprits are the records for which the leader has refused a batch, if it names them.
+	Culprits []kmsg.ProduceResponseTopicPartitionErrorRecord
 
 	hint leadership // with a refusal, the partition's leader if the broker knows it
 }
 
-// Explained returns Err with the message in its text.
+// Explained returns Err, as an *ExplainedError if the leader has added something.
 func (a Answer) Explained() error {
-	if a.Err == nil || a.Message == "" {
+	if a.Err == nil || a.Message == "" && len(a.Culprits) == 0 {
 		return a.Err
 	}
 
-	return fmt.Errorf("%w (%s)", a.Err, a.Message)
+	return &ExplainedError{a}
 }
+
+// ExplainedError is an error code with a leader's own words.
+type ExplainedError struct{ Answer }
+
+// Error returns the text of the code, and the message.
+func (e *ExplainedError) Error() string {
+	if e.Message == "" {
+		return e.Err.Error()
+	}
+	return fmt.Sprintf("%v (%s)", e.Err, e.Message)
+}
+
+// Unwrap returns the code.
+func (e *ExplainedError) Unwrap() error { return e.Err }
 
 // Send sends the request with the acks of the leader's client. After an error, any of the batches may have been written.
 func (r Request) Send(ctx context.Context, leader kmsg.Requestor) (Response, error) {
@@ -138,9 +154,10 @@ func (r Request) answersIn(resp *kmsg.ProduceResponse) []Answer {
 			}
 
 			answers[i] = Answer{
-				Offset: p.BaseOffset,
-				Err:    kerr.ErrorForCode(p.ErrorCode),
-				hint:   leadership{id: p.CurrentLeader.LeaderID, epoch: p.CurrentLeader.LeaderEpoch},
+				Offset:   p.BaseOffset,
+				Err:      kerr.ErrorForCode(p.ErrorCode),
+				Culprits: p.ErrorRecords,
+				hint:     leadership{id: p.CurrentLeader.LeaderID, epoch: p.CurrentLeader.LeaderEpoch},
 			}
 			if p.ErrorMessage != nil {
 				answers[i].Message = *p.ErrorMessage

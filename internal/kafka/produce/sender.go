@@ -6,17 +6,22 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/foundation/cadence"
 )
 
-// linger is how long a batch waits for more records, unless the caller waits for it.
-const linger = 10 * time.Millisecond
+const (
+	defaultLinger = 10 * time.Millisecond
+	// bulkRequestBytes is the size at which a request of Options.Bulk takes no more batches. A leader can then check one
+	// request while the next is being compressed, and the previous one flushed.
+	bulkRequestBytes = 900 << 10
+)
 
 // leader is a broker that leads partitions. Each has its own request in flight, so a slow one delays no other.
 type leader struct {
 	id             int32
-	busy           bool // a request is in flight
+	requests       int // in flight
 	throttledUntil time.Time
 }
 
@@ -31,7 +36,7 @@ func (w *Writer) dispatch() {
 			return
 		}
 		if w.isDue(p, now) && requests[p.leader] == nil {
-			requests[p.leader] = newRequest(w.o.TransactionalID)
+			requests[p.leader] = newRequest(&w.o)
 		}
 	}
 	if w.failure != nil {
@@ -40,15 +45,26 @@ func (w *Writer) dispatch() {
 
 	// The other batches of these leaders need not linger, because they cost no request.
 	for _, p := range w.pending {
-		if q := requests[p.leader]; q != nil && !p.inFlight && !p.outdated && !p.retryAt.After(now) {
-			q.add(w.takeBatch(p))
+		if requests[p.leader] == nil || p.inFlight || p.outdated || p.retryAt.After(now) {
+			continue
 		}
+
+		if w.o.Bulk && requests[p.leader].bytes >= bulkRequestBytes {
+			w.start(p.leader, requests[p.leader])
+			requests[p.leader] = newRequest(&w.o)
+		}
+		requests[p.leader].add(w.takeBatch(p))
 	}
 
 	for l, q := range requests {
-		l.busy = true
-		w.running.Go(func() { w.deliver(l, q) })
+		w.start(l, q)
 	}
+}
+
+// start sends a request in the background. mu is held.
+func (w *Writer) start(l *leader, q *request) {
+	l.requests++
+	w.running.Go(func() { w.deliver(l, q) })
 }
 
 // isDue reports whether a partition's oldest batch should be sent now. If not, it makes sure that another dispatch follows.
@@ -83,7 +99,7 @@ func (w *Writer) isDue(p *partition, now time.Time) bool {
 		w.dispatchAt(p.leader.throttledUntil)
 		return false
 	}
-	return !p.leader.busy
+	return p.leader.requests == 0 || w.o.Bulk && len(p.batches) > 1 // a full batch has nothing to wait for
 }
 
 // isHurried reports whether batches must not linger. One half of the window fills while the other is in flight.
@@ -142,7 +158,7 @@ func (w *Writer) split(p *partition) {
 // deliver makes one attempt to write the batches of a request.
 func (w *Writer) deliver(l *leader, q *request) {
 	for _, b := range q.batches {
-		b.encode(w.compressor)
+		b.encode(w.compressorFor(b), b.refusals, &w.buffers)
 	}
 	if w.addPartitions(q) {
 		q.deliver(w.ctx, w.cl.Broker(int(l.id)))
@@ -152,8 +168,10 @@ func (w *Writer) deliver(l *leader, q *request) {
 	defer w.mu.Unlock()
 
 	now := time.Now()
-	l.busy = false
-	l.throttledUntil = now.Add(q.throttle)
+	l.requests--
+	if until := now.Add(q.throttle); until.After(l.throttledUntil) {
+		l.throttledUntil = until
+	}
 	w.throttles.add(now, q.throttle)
 
 	written, age := 0, time.Duration(0)
@@ -174,6 +192,16 @@ func (w *Writer) deliver(l *leader, q *request) {
 	cadence.Wake(w.progress)
 }
 
+// compressorFor returns the compressor for the next attempt to write a batch, or nil.
+func (w *Writer) compressorFor(b *batch) kgo.Compressor {
+	if b.refusals == 0 {
+		return w.compressor
+	}
+
+	stronger, _ := kgo.DefaultCompressor(w.o.StrongerCodecs[b.refusals-1]) // it fails only for unknown codecs
+	return stronger
+}
+
 // handleResult ends an attempt to write a batch. mu is held.
 func (w *Writer) handleResult(b *batch) {
 	p, err := b.partition, b.result.err
@@ -187,6 +215,8 @@ func (w *Writer) handleResult(b *batch) {
 		p.topic.batchBytes = min(p.topic.batchBytes, b.builder.Size()/2)
 		b.sealed = false
 		w.queuedBytes += b.bytes
+	case isTooLarge(err) && b.refusals < len(w.o.StrongerCodecs):
+		b.refusals++ // the next attempt has a stronger codec
 	case w.survives(b, err):
 		w.dropRefused(p, err)
 	case isTooLarge(err):
@@ -212,19 +242,23 @@ func (w *Writer) acknowledge(b *batch) {
 	if p.topic.onWritten != nil {
 		p.topic.onWritten(p.index, b.result.offset, b.timestamps)
 	}
+	w.report(nil, b)
 
 	w.bufferedBytes -= b.bytes
-	w.buffers.put(b.buffer)
+	b.release(&w.buffers)
 }
 
 // retryLater repeats a partition's oldest batch after a pause, or fails if the error rules that out. mu is held.
 func (w *Writer) retryLater(p *partition, err error) {
 	if p.attempts == nil {
-		p.attempts = newAttempts(w.o.Timeout)
+		p.attempts = w.newAttempts()
+	}
+	if p.inFlight {
+		p.attempts.sent++
 	}
 
 	p.delay = p.topic.writeError(err)
-	if !p.attempts.allow(err) {
+	if !p.attempts.allow(err) || w.o.MaxAttempts > 0 && p.attempts.sent >= w.o.MaxAttempts {
 		w.fail(p.delay)
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -48,6 +49,11 @@ type Topic struct {
 	describing bool // for the outdated partitions
 	batchBytes int  // limits a batch of several records; a refusal lowers it
 
+	partitioner kgo.TopicPartitioner       // or nil; see UsePartitioner
+	byBacklog   kgo.TopicBackupPartitioner // the same, if it is one
+	backlog     backlog                    // a field, so that no record allocates one
+	led         []*partition               // those that had a leader when the topic was described
+
 	ageChecked bool       // since the last batch was sent, so that most records need not read the clock
 	sticky     *partition // takes the records that may go anywhere until its batch is due, or is nil
 }
@@ -71,7 +77,8 @@ type partition struct {
 	outdated bool // the topic has to be described first
 	inDoubt  bool // an attempt may have reached the log
 
-	refusal Refusal
+	refusal      Refusal
+	spareTickets []Ticket // memory for the next batch
 }
 
 // leadership says which broker leads a partition.
@@ -120,6 +127,9 @@ func (w *Writer) Ends(t *Topic) []int64 {
 // ForbidCreation keeps brokers from creating the topic, even if the client allows that. Call it before the topic's first use.
 func (t *Topic) ForbidCreation() { t.mustExist = true }
 
+// SetBatchBytes sets the size at which a batch takes no more records. Call it before the topic's first use.
+func (t *Topic) SetBatchBytes(bytes int) { t.batchBytes = min(bytes, t.maxBatchBytes) }
+
 // Partitions returns the size of a topic, for callers that choose partitions themselves. An error is a *WriteError.
 func (w *Writer) Partitions(ctx context.Context, t *Topic) (int32, error) {
 	w.mu.Lock()
@@ -150,6 +160,13 @@ func (w *Writer) refresh(ctx context.Context, t *Topic, needed int) error {
 
 // partitionOf chooses the partition of a record. mu is held, but not while it asks the brokers.
 func (w *Writer) partitionOf(ctx context.Context, t *Topic, r *kgo.Record) (*partition, error) {
+	if t.partitioner != nil {
+		if err := w.refresh(ctx, t, 0); err != nil {
+			return nil, err
+		}
+		return t.askPartitioner(r)
+	}
+
 	if err := w.refresh(ctx, t, max(int(r.Partition), 0)); err != nil {
 		return nil, err
 	}
@@ -170,7 +187,7 @@ func (w *Writer) partitionOf(ctx context.Context, t *Topic, r *kgo.Record) (*par
 
 // awaitPartition describes a topic until it has a partition.
 func (w *Writer) awaitPartition(ctx context.Context, t *Topic, index int) error {
-	attempts := newAttempts(w.o.Timeout)
+	attempts := w.newAttempts()
 	for {
 		partitions, err := w.describe(ctx, t)
 		if err == nil && index >= partitions {
@@ -230,6 +247,7 @@ func (w *Writer) update(t *Topic, described *kmsg.MetadataResponseTopic) error {
 		}
 	}
 
+	t.led = slices.DeleteFunc(slices.Clone(t.partitions), func(p *partition) bool { return p.leader == nil })
 	t.described = time.Now()
 	return nil
 }
@@ -250,7 +268,7 @@ func (t *Topic) anyPartition() *partition {
 	best := t.partitions[first]
 	for i := range t.partitions {
 		p := t.partitions[(first+i)%len(t.partitions)]
-		if p.leader != nil && !p.leader.busy && p.delay == nil {
+		if p.leader != nil && p.leader.requests == 0 && p.delay == nil {
 			return p
 		}
 		if best.leader == nil {

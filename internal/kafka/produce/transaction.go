@@ -80,6 +80,10 @@ func (w *Writer) isTransactional() bool { return w.o.TransactionalID != "" }
 
 // connect creates a client for the cluster's version of transactions.
 func (w *Writer) connect(ctx context.Context) (err error) {
+	if w.o.Client != nil {
+		w.cl = w.o.Client
+		return nil
+	}
 	if !w.isTransactional() {
 		w.cl, err = w.o.Connect()
 		return err

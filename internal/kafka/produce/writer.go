@@ -7,6 +7,8 @@
 // Only a batch that is refused for its size is split. By default, a writer recovers from nothing else: the caller closes it
 // and starts over from what it has committed. The next writer settles a transaction that was in doubt.
 //
+// Callers that answer for single records, such as the command line, use Submit, and learn the outcome of each batch.
+//
 // A Request is the single exchange below that. Callers that have whole batches, such as mirrors, send it themselves.
 package produce
 
@@ -42,18 +44,36 @@ type Options struct {
 	// Connect returns a new client with some more options. The writer obeys the client's ProducerBatchCompression and
 	// AllowAutoTopicCreation. Without transactions, it also obeys RequiredAcks and DisableIdempotentWrite.
 	Connect func(...kgo.Opt) (*kgo.Client, error)
+	// Client replaces Connect for a writer without transactions. Close leaves it open.
+	Client *kgo.Client
 	// TransactionalID is empty for a writer without transactions.
 	TransactionalID string
 	// Timeout is how long a batch is repeated, and how long the brokers let a transaction stay open. Without transactions, 0
 	// means no limit.
 	Timeout time.Duration
+	// MaxAttempts limits how often a batch is sent; 0 means no limit.
+	MaxAttempts int64
+	// MissingTimeout is how long brokers may take to learn of a new topic or partition; 0 means 5 s.
+	MissingTimeout time.Duration
+	// ReplicationTimeout is how long a leader waits for its followers; 0 means 5 s.
+	ReplicationTimeout time.Duration
+	// Linger is how long a batch waits for more records, unless the caller waits for it; 0 means 10 ms, and <0 not at all.
+	Linger time.Duration
 	// BufferBytes limits the records that are not yet acknowledged; 0 means 16 MiB, the most. A larger record is sent alone.
 	BufferBytes int
+	// Bulk favors throughput, for a writer without transactions. It uses all of the buffer from the first record on, although a
+	// quota may then hold back many records for long, and has several requests for different partitions in flight to a leader.
+	Bulk bool
+	// StrongerCodecs are tried in turn for a record that a broker refuses for its size.
+	StrongerCodecs []kgo.CompressionCodec
 	// Partitioner chooses the partition of a record that has none. If the result is negative, any will do. nil means ByKey.
 	Partitioner func(r *kgo.Record, partitions int32) int32
 	// SurvivesRefusals keeps the writer and its transaction usable after a broker has refused a batch for its records or
-	// for a limit. The caller must then use TakeRefusal.
+	// for a limit. The caller must then use TakeRefusal, or OnOutcome.
 	SurvivesRefusals bool
+	// OnOutcome is for callers that use Submit instead of Append. It is called for one batch at a time, in each partition's
+	// order, and must not call the writer.
+	OnOutcome func(Outcome)
 }
 
 // Writer writes records in the background, and never commits after one has failed. One goroutine may use it.
@@ -105,6 +125,9 @@ func Open(ctx context.Context, o Options) (*Writer, error) {
 	if o.Partitioner == nil {
 		o.Partitioner = ByKey
 	}
+	o.MissingTimeout = cmp.Or(o.MissingTimeout, defaultMissingTimeout)
+	o.ReplicationTimeout = cmp.Or(o.ReplicationTimeout, defaultReplicationTimeout)
+	o.Linger = max(cmp.Or(o.Linger, defaultLinger), 0)
 
 	w := &Writer{
 		o:        o,
@@ -114,17 +137,22 @@ func Open(ctx context.Context, o Options) (*Writer, error) {
 		leaders:  map[int32]*leader{},
 		window:   newWindow(min(cmp.Or(o.BufferBytes, maxBufferBytes), maxBufferBytes)),
 	}
+	if o.Bulk {
+		w.window.open()
+	}
 	if err := w.connect(ctx); err != nil {
 		return nil, cancellation.Wrap(ctx, err)
 	}
 
 	var stop context.CancelFunc
 	w.ctx, stop = context.WithCancel(context.WithoutCancel(ctx))
-	w.timer = time.AfterFunc(linger, w.onTimer)
+	w.timer = time.AfterFunc(defaultLinger, w.onTimer)
 	w.timer.Stop()
 	w.close = sync.OnceFunc(func() {
 		stop()
-		w.cl.Close()
+		if o.Client == nil {
+			w.cl.Close()
+		}
 		w.running.Wait()
 		w.timer.Stop()
 	})
@@ -184,7 +212,7 @@ func (w *Writer) Stall() error {
 	return w.delay()
 }
 
-// Close gives up the records in flight, and closes the client. It is safe for concurrent use, and may be called again.
+// Close gives up the records in flight, and closes its own client. It is safe for concurrent use, and may be called again.
 func (w *Writer) Close() {
 	w.mu.Lock()
 	w.fail(errClosed) // so that no more goroutines start
@@ -203,15 +231,7 @@ func (w *Writer) readClientOptions() (err error) {
 
 // append is called with mu held, and releases it while it waits.
 func (w *Writer) append(ctx context.Context, t *Topic, r *kgo.Record) error {
-	size := sizeOf(r)
-	if room := max(w.window.bytes-size, 0); w.bufferedBytes > room {
-		w.window.filled = true
-		if err := w.drainTo(ctx, room); err != nil {
-			return err
-		}
-	}
-
-	p, err := w.partitionOf(ctx, t, r)
+	p, err := w.admit(ctx, t, r)
 	if err != nil || w.failure != nil {
 		return err
 	}
@@ -221,6 +241,25 @@ func (w *Writer) append(ctx context.Context, t *Topic, r *kgo.Record) error {
 		return nil
 	}
 
+	w.enqueue(p, r, Ticket{})
+	return nil
+}
+
+// admit waits until the buffer has room for a record, and returns its partition. mu is held, but not while it waits.
+func (w *Writer) admit(ctx context.Context, t *Topic, r *kgo.Record) (*partition, error) {
+	if room := max(w.window.bytes-sizeOf(r), 0); w.bufferedBytes > room {
+		w.window.filled = true
+		if err := w.drainTo(ctx, room); err != nil {
+			return nil, err
+		}
+	}
+
+	return w.partitionOf(ctx, t, r)
+}
+
+// enqueue adds a record to a partition's last batch, or to a new one. mu is held.
+func (w *Writer) enqueue(p *partition, r *kgo.Record, ticket Ticket) {
+	size := sizeOf(r)
 	wasHurried := w.isHurried()
 	b := p.batchWithRoom(size)
 	if b == nil {
@@ -233,15 +272,18 @@ func (w *Writer) append(ctx context.Context, t *Topic, r *kgo.Record) error {
 	w.bufferedBytes += growth
 	p.sequence = nextSequence(p.sequence)
 
-	if b.builder.Size() > t.maxBatchBytes {
-		return b.tooLarge(kerr.MessageTooLarge)
+	if w.o.OnOutcome != nil {
+		b.tickets = append(b.tickets, ticket)
+	}
+	if b.builder.Size() > p.topic.maxBatchBytes {
+		w.fail(p.topic.writeError(b.tooLarge(kerr.MessageTooLarge)))
+		return
 	}
 
 	followsFullBatch := b.builder.Count() == 1 && len(p.batches) > 1 && !p.inFlight
 	if followsFullBatch || !wasHurried && w.isHurried() {
 		w.dispatch()
 	}
-	return nil
 }
 
 // startBatch queues an empty batch. mu is held.
@@ -252,11 +294,30 @@ func (w *Writer) startBatch(p *partition) *batch {
 
 	w.txn.open = w.isTransactional()
 	b := newBatch(p, w.txn.identity, p.sequence)
-	b.lingerEnd = time.Now().Add(linger)
+	b.started = time.Now()
+	b.lingerEnd = b.started.Add(w.o.Linger)
+	b.tickets, p.spareTickets = p.spareTickets, nil
+	if len(p.batches) > 0 {
+		w.follow(p.batches[len(p.batches)-1], b)
+	}
 	p.batches = append(p.batches, b)
 
 	w.dispatchAt(b.lingerEnd)
 	return b
+}
+
+// follow prepares the next batch of a partition. mu is held.
+func (w *Writer) follow(previous, next *batch) {
+	if previous.sealed {
+		return
+	}
+
+	// It is full, so the next will probably grow as large. It gets no more records either, and can be compressed while an
+	// earlier batch is in flight.
+	next.reserve(min(previous.builder.Size(), previous.partition.topic.batchBytes), &w.buffers)
+	if w.compressor != nil {
+		w.running.Go(func() { previous.encode(w.compressor, 0, &w.buffers) })
+	}
 }
 
 // drainTo waits until the buffer has at most so many bytes. mu is held, but not while it waits.
@@ -313,6 +374,7 @@ func (w *Writer) dropBatches() {
 
 	for _, p := range w.pending {
 		if p.inFlight {
+			w.report(w.failure, p.batches[1:]...)
 			p.batches = p.batches[:1]
 			w.bufferedBytes += p.batches[0].bytes
 			inFlight = append(inFlight, p)
@@ -320,6 +382,7 @@ func (w *Writer) dropBatches() {
 		}
 
 		w.hasStrayBatch = w.hasStrayBatch || len(p.batches) > 0 && p.batches[0].unanswered
+		w.report(w.failure, p.batches...)
 		p.batches = nil
 	}
 
