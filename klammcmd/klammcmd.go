@@ -10,9 +10,11 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/cli"
+	"github.com/klamm/klamm/internal/process/heapfloor"
 )
 
 // Main runs the command that the process's arguments name, and exits with its code.
 func Main(connectors ...connect.Connector) {
+	heapfloor.Raise()
 	os.Exit(cli.Process(os.Args, os.Stdin, os.Stdout, os.Stderr, connectors...))
 }

@@ -107,7 +107,7 @@ const (
 const toolPrefix = "kafka-"
 
 // rootFor returns a root command that can run args. A broker gets no other commands, because they would delay its start
-// and stay in its memory.
+// and stay in its memory. Neither do the commands that scripts call for single records.
 func rootFor(a *app.App, args []string) *cobra.Command {
 	if len(args) < 2 || strings.HasPrefix(filepath.Base(args[0]), toolPrefix) {
 		return Root(a)
@@ -120,6 +120,10 @@ func rootFor(a *app.App, args []string) *cobra.Command {
 		return newRoot(a, run.Image(a))
 	case "dev":
 		return newRoot(a, run.Dev(a))
+	case "produce":
+		return newRoot(a, recordcmd.Produce(a))
+	case "consume":
+		return newRoot(a, recordcmd.Consume(a))
 	}
 	return Root(a)
 }

@@ -7,6 +7,7 @@
 //   - version: Klamm's version number
 //   - budget: the memory that requests to all services of a process share; work charges it before allocating
 //     (budget.go)
+//   - heapfloor: keeps the collector from running all the time in a command with a small heap
 //   - stages: runs the long-lived parts of a process, and stops them in order (stages.go)
 //   - child: runs commands that do not outlive this process (child.go)
 //   - logging: a logger for each component, with levels that change at run time; suppresses repeated warnings

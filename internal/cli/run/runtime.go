@@ -9,12 +9,15 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/process/heapfloor"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // limitMemory has the collector work harder before this process takes more than three quarters of the memory
 // that it may use; the rest is for the files that the system caches. GOMEMLIMIT in the environment wins.
 func limitMemory() {
+	heapfloor.Release()
+
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
@@ -27,6 +30,7 @@ func limitMemory() {
 // of that and keeps most of it, so a collection would delay it, and take more memory for its own use than it frees. Later
 // collections are paced as usual. GOGC in the environment wins.
 func postponeFirstCollection() {
+	heapfloor.Release()
 	if os.Getenv("GOGC") != "" {
 		return
 	}
@@ -65,14 +69,9 @@ func newBudget(metrics prometheus.Registerer) *budget.Pool {
 }
 
 // raiseHeapFloor makes the collector run less often while the heap is small, until release is called. A Connect worker keeps a few
-// MiB and allocates hundreds in a second, so collections would take a large part of its time. The ballast is never touched, and thus
-// never resident. GOGC in the environment wins, and so does a tight limit on memory.
+// MiB and allocates hundreds in a second, so collections would take a large part of its time.
 func raiseHeapFloor() (release func()) {
-	const ballastBytes = 16 << 20
-	var ballast []byte
-	if os.Getenv("GOGC") == "" && debug.SetMemoryLimit(-1) >= 16*ballastBytes { // -1 only asks
-		ballast = make([]byte, ballastBytes)
-	}
+	ballast := heapfloor.Ballast()
 	return func() { runtime.KeepAlive(ballast) }
 }
 

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"sort"
 	"strings"
+	"sync"
 	"time"
 	_ "time/tzdata" // for machines without zone files
 
@@ -27,7 +28,9 @@ const (
 )
 
 // zoneName keeps other files of the machine's zone folder out, such as localtime.
-var zoneName = regexp.MustCompile(`^[A-Z][\w+-]{0,30}(/[A-Z][\w+-]{0,30}){0,2}$`)
+var zoneName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[A-Z][\w+-]{0,30}(/[A-Z][\w+-]{0,30}){0,2}$`)
+})
 
 // Calendar says when a schedule runs.
 //
@@ -56,7 +59,7 @@ func ParseCalendar(expression, zone string) (Calendar, error) {
 
 // LoadZone returns the time zone with a name.
 func LoadZone(name string) (*time.Location, error) {
-	if zoneName.MatchString(name) && name != "Local" {
+	if zoneName().MatchString(name) && name != "Local" {
 		if location, err := time.LoadLocation(name); err == nil {
 			return location, nil
 		}

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/delay"
@@ -38,7 +39,9 @@ const Partition = 0
 // progressFormat begins with its version.
 const progressFormat = "1 %d %d"
 
-var validName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,99}$`)
+var validName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,99}$`)
+})
 
 // Entry is what the headers of a record say about a schedule.
 type Entry struct {
@@ -165,7 +168,7 @@ func Normalize(expression string) string { return strings.Join(strings.Fields(ex
 
 // CheckName returns an error if a schedule cannot have a name.
 func CheckName(name string) error {
-	if !validName.MatchString(name) {
+	if !validName().MatchString(name) {
 		return fmt.Errorf("a schedule cannot be named %.60q; use up to 100 letters, digits, '.', '_' and '-', "+
 			"and begin with a letter or a digit", name)
 	}

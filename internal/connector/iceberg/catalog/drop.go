@@ -68,7 +68,7 @@ func (c *inWarehouse) checkDrop(ctx context.Context, name connect.TableName, dir
 		return err
 	}
 
-	if !ownStem.MatchString(h.text) {
+	if !ownStem().MatchString(h.text) {
 		return errors.New("it belongs to Java's Hadoop catalog; drop it with that")
 	}
 	return checkPurge(t.Metadata)

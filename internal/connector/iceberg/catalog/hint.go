@@ -59,7 +59,7 @@ func (c *inWarehouse) load(ctx context.Context, name connect.TableName) (*Table,
 // follow returns the table that a hint stands for.
 func (c *inWarehouse) follow(ctx context.Context, name connect.TableName, dir tableDir, h hint) (*Table, error) {
 	switch {
-	case ownStem.MatchString(h.text):
+	case ownStem().MatchString(h.text):
 		if t := c.latest.get(name); t != nil && t.MetadataLocation == dir.file(h.text) {
 			return t, nil
 		}
@@ -68,7 +68,7 @@ func (c *inWarehouse) follow(ctx context.Context, name connect.TableName, dir ta
 	case h.text == droppedHint:
 		return nil, errors.New("its deletion has begun and not ended; delete it again")
 
-	case h.exists() && !hadoopHint.MatchString(h.text):
+	case h.exists() && !hadoopHint().MatchString(h.text):
 		return nil, fmt.Errorf("%s names no metadata file; write the name of the newest one into it, without %s",
 			dir.hint(), fileSuffix)
 	}
@@ -78,14 +78,14 @@ func (c *inWarehouse) follow(ctx context.Context, name connect.TableName, dir ta
 	if err != nil {
 		return nil, err
 	}
-	if stem := newest(hadoopStem, stems); stem != "" {
+	if stem := newest(hadoopStem(), stems); stem != "" {
 		return c.read(ctx, name, dir, stem)
 	}
 	if h.exists() {
 		return nil, errHadoop
 	}
 
-	return nil, c.explainMissingHint(ctx, dir, newest(ownStem, stems))
+	return nil, c.explainMissingHint(ctx, dir, newest(ownStem(), stems))
 }
 
 // explainMissingHint returns ErrNoTable, unless the newest metadata file has data that a new table would hide and then delete.

@@ -80,7 +80,7 @@ func (c *inWarehouse) check(ctx context.Context, name connect.TableName) error {
 	if err != nil && !errors.Is(err, ErrNoTable) {
 		return err
 	}
-	if t != nil && hadoopStem.MatchString(dir.stemOf(t.MetadataLocation)) {
+	if t != nil && hadoopStem().MatchString(dir.stemOf(t.MetadataLocation)) {
 		return errHadoop
 	}
 
@@ -131,7 +131,7 @@ func (c *inWarehouse) commit(ctx context.Context, base *Table, change metadata.C
 	if err != nil {
 		return nil, err
 	}
-	if hadoopStem.MatchString(dir.stemOf(base.MetadataLocation)) {
+	if hadoopStem().MatchString(dir.stemOf(base.MetadataLocation)) {
 		return nil, errHadoop
 	}
 
@@ -175,7 +175,7 @@ func (c *inWarehouse) publish(
 		return nil, err
 	}
 
-	stem := newStem(numberOf(ownStem, previous.text) + 1)
+	stem := newStem(numberOf(ownStem(), previous.text) + 1)
 	t := &Table{Name: name, MetadataLocation: dir.file(stem), Metadata: next, Files: c.files}
 	if err := c.files.Put(ctx, t.MetadataLocation, bytes.NewReader(data), int64(len(data))); err != nil {
 		return nil, err
@@ -206,8 +206,8 @@ func (c *inWarehouse) resolveConflict(ctx context.Context, dir tableDir, ours *T
 		return nil
 	}
 
-	number := numberOf(ownStem, dir.stemOf(ours.MetadataLocation))
-	isRival := func(location string) bool { return numberOf(ownStem, dir.stemOf(location)) == number }
+	number := numberOf(ownStem(), dir.stemOf(ours.MetadataLocation))
+	isRival := func(location string) bool { return numberOf(ownStem(), dir.stemOf(location)) == number }
 	if slices.ContainsFunc(history, isRival) {
 		_ = c.files.Delete(ctx, ours.MetadataLocation) // or maintenance does
 	}
@@ -227,7 +227,7 @@ func (c *inWarehouse) deleteUnlogged(ctx context.Context, dir tableDir, base, ne
 			return
 		}
 
-		if ownStem.MatchString(dir.stemOf(location)) && c.files.Delete(ctx, location) != nil {
+		if ownStem().MatchString(dir.stemOf(location)) && c.files.Delete(ctx, location) != nil {
 			return
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode"
 	"uuid"
 
@@ -26,10 +27,16 @@ const (
 
 var (
 	// ownStem matches the stems of this catalog's metadata files. Most other catalogs name theirs alike.
-	ownStem = regexp.MustCompile(`^(\d{5,18})-[0-9a-f-]{36}(\.gz)?$`)
+	ownStem = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^(\d{5,18})-[0-9a-f-]{36}(\.gz)?$`)
+	})
 	// hadoopStem and hadoopHint match the file stems and hints that Java's Hadoop catalog writes.
-	hadoopStem = regexp.MustCompile(`^v(\d{1,18})(\.gz)?$`)
-	hadoopHint = regexp.MustCompile(`^\d+$`)
+	hadoopStem = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^v(\d{1,18})(\.gz)?$`)
+	})
+	hadoopHint = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^\d+$`)
+	})
 )
 
 // tableDir is the location of a table in the default catalog.
