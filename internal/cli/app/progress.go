@@ -40,11 +40,14 @@ func (p *Progress) Add(records, bytes int64) {
 	defer p.mu.Unlock()
 	p.done += records
 	p.bytes += bytes
-	if !p.a.Talking() {
+
+	now := p.a.Time()
+	if now.Sub(p.drawn) < 200*time.Millisecond {
 		return
 	}
-	if now := p.a.Time(); now.Sub(p.drawn) >= 200*time.Millisecond {
-		p.drawn = now
+
+	p.drawn = now
+	if p.a.Talking() { // this takes system calls
 		p.draw(p.line(now))
 	}
 }

@@ -93,6 +93,8 @@ type exporting struct {
 	blocks *binaryWriter // with --binary
 	line   []byte
 	n      int64
+
+	current records.Decoded // a field, so that no record allocates one
 }
 
 // run exports.
@@ -265,7 +267,8 @@ func (e *exporting) write(r *kgo.Record) error {
 		return e.blocks.record(r)
 	}
 	var err error
-	if e.line, err = e.form.Format(e.line[:0], &records.Decoded{Record: *r}); err != nil {
+	e.current.Record = *r
+	if e.line, err = e.form.Format(e.line[:0], &e.current); err != nil {
 		return err
 	}
 	if len(e.line) > records.MaxLine { // it could not be imported

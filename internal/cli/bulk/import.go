@@ -55,7 +55,7 @@ import of the same file writes only the records that were added to it.
 ` + keepOffsetsHelp,
 	}
 	f := c.Flags()
-	i := importing{app: a}
+	i := importing{app: a, runs: map[int32]*offsetRun{}}
 	f.StringVar(&i.file, "file", "", "input file (default: standard input)")
 	f.Int32VarP(&i.partitions, "partitions", "p", 0, "number of partitions if the topic is created (default: as in the export)")
 	f.BoolVar(&i.repartition, "repartition", false, "choose partitions by key instead of keeping those of the export")
@@ -129,6 +129,7 @@ type importing struct {
 	detail  kadm.TopicDetail
 	size    int32 // partitions of the topic
 	offsets offsetmap.Builder
+	runs    map[int32]*offsetRun // the last of each partition
 	route   router
 	begun   began
 	resumed bool                  // begun is from an earlier run
@@ -177,7 +178,7 @@ func (i *importing) run(c *cobra.Command) error {
 	} else if !canSeek(in) {
 		in = recordcmd.Interruptible(ctx, in)
 	}
-	cl, err := a.Client(ctx, c, append(records.WriterOptions(), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+	cl, err := a.Client(ctx, c, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		return err
 	}
@@ -254,17 +255,27 @@ func (i *importing) look(ctx context.Context) (there bool, err error) {
 	return true, nil
 }
 
+// newInput opens the input. Only an import that can be repeated compares checksums.
+func (i *importing) newInput(r io.Reader, note func(format string, args ...any)) (*input, error) {
+	in, err := newInput(r, note)
+	if err == nil {
+		in.skipsChecksum = !i.resume && !i.keepOffsets
+	}
+	return in, err
+}
+
 // preview reads the input without importing it, and rewinds it.
 func (i *importing) preview(ctx context.Context, r io.ReadSeeker, where string, there bool) error {
 	from, err := r.Seek(0, io.SeekCurrent)
 	if err != nil {
 		return failure.Input(err, "could not read %s", where)
 	}
-	in, err := newInput(r, nil)
+	in, err := i.newInput(r, nil)
 	if err != nil {
 		return failure.Input(err, "%s is not an export", where)
 	}
 
+	const progressStep = 1024 // records
 	bar := i.app.Progress("checked", 0)
 	for err == nil && ctx.Err() == nil {
 		if in.records == i.begun.Records {
@@ -275,7 +286,9 @@ func (i *importing) preview(ctx context.Context, r io.ReadSeeker, where string, 
 		if rec, err = in.next(); err == nil && there && i.topic == registryTopic {
 			i.registrations = appendRegistration(i.registrations, &rec.Record)
 		}
-		bar.Add(1, 0)
+		if in.records%progressStep == 0 {
+			bar.Add(progressStep, 0)
+		}
 	}
 	bar.Done()
 
@@ -353,7 +366,7 @@ func (i *importing) prepareTopic(ctx context.Context, there bool) (err error) {
 
 // printDryRun prints what would be written.
 func (i *importing) printDryRun(there bool) {
-	size, counts := i.size, i.summary.counts
+	size := i.size
 	what := fmt.Sprintf("would write %s (%s) to topic %s",
 		humanize.Count(i.summary.records, "record"), humanize.Bytes(i.summary.bytes), i.topic)
 	switch {
@@ -365,9 +378,9 @@ func (i *importing) printDryRun(there bool) {
 		what += ", which would be created with the broker's num.partitions"
 	}
 	var parts []string
-	for _, p := range slices.Sorted(maps.Keys(counts)) {
+	for _, p := range slices.Sorted(maps.Keys(i.summary.parts)) {
 		if p >= 0 {
-			parts = append(parts, fmt.Sprintf("%d: %d", p, counts[p]))
+			parts = append(parts, fmt.Sprintf("%d: %d", p, i.summary.parts[p].count))
 		}
 	}
 	if len(parts) > 0 && !i.repartition {
@@ -386,7 +399,7 @@ func (i *importing) noPartition(p int32) *failure.Error {
 // write imports the records that are not in the topic yet.
 func (i *importing) write(ctx context.Context, r io.Reader, where string) error {
 	a := i.app
-	in, err := newInput(r, a.Say)
+	in, err := i.newInput(r, a.Say)
 	if err != nil {
 		return failure.Input(err, "%s is not an export", where)
 	}
@@ -483,7 +496,7 @@ func (i *importing) one(w *records.Writer, rec *records.JSONRecord) error {
 			return i.other(p)
 		}
 		if written != nil {
-			written(&kgo.Record{Partition: p, Offset: i.next[p]})
+			written(p, i.next[p])
 		}
 		i.next[p]++
 		return nil

@@ -18,10 +18,11 @@ type input struct {
 	summary
 	topic string // of the first one that names it
 
-	notes   noteFilter
-	lines   *records.Source
-	blocks  *binaryReader
-	waiting []*records.JSONRecord
+	notes  noteFilter
+	lines  *records.Source
+	blocks *binaryReader
+	block  []records.JSONRecord // the records of the last one
+	taken  int                  // of them
 }
 
 // newInput detects the format of an export. note receives warnings, and may be nil.
@@ -41,7 +42,8 @@ func newInput(r io.Reader, note func(format string, args ...any)) (*input, error
 	return in, err
 }
 
-// next returns the next record, or io.EOF. It fails at the end of an incomplete binary export.
+// next returns the next record, or io.EOF. It is valid until the next call. The end of an incomplete binary export is an
+// error.
 func (i *input) next() (*records.JSONRecord, error) {
 	r, err := i.read()
 	if err == nil {
@@ -70,9 +72,10 @@ func (i *input) read() (*records.JSONRecord, error) {
 	if i.lines != nil {
 		return i.lines.Next()
 	}
-	for len(i.waiting) == 0 {
+	for i.taken == len(i.block) {
+		i.block, i.taken = i.block[:0], 0
 		err := i.blocks.records(func(r *kgo.Record) error {
-			i.waiting = append(i.waiting, &records.JSONRecord{Record: *r, HasTopic: true, HasPartition: true, HasOffset: true, HasTime: true})
+			i.block = append(i.block, records.JSONRecord{Record: *r, HasTopic: true, HasPartition: true, HasOffset: true, HasTime: true})
 			return nil
 		})
 		switch {
@@ -82,9 +85,9 @@ func (i *input) read() (*records.JSONRecord, error) {
 			return nil, err
 		}
 	}
-	r := i.waiting[0]
-	i.waiting = i.waiting[1:]
-	return r, nil
+
+	i.taken++
+	return &i.block[i.taken-1], nil
 }
 
 // canSeek reports whether r can be read twice.

@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/records"
 )
 
 // keepOffsetsHelp is the part of the help that import and replay share.
@@ -24,7 +25,8 @@ an interruption, the same command continues, and writes each record exactly once
 // importKept is the rest of run for --keep-offsets. The input has been previewed.
 func (i *importing) importKept(ctx context.Context, r io.Reader, where string, there bool) error {
 	s, d := i.summary, i.description
-	k := newKeeper(i, s.records, s.checksum, s.firsts, s.ends)
+	firsts, ends := s.offsets()
+	k := newKeeper(i, s.records, s.checksum, firsts, ends)
 	if s.misplaced != "" {
 		return k.refuse("an export of one topic, or the command without --keep-offsets", "%s", s.misplaced)
 	}
@@ -37,7 +39,7 @@ func (i *importing) importKept(ctx context.Context, r io.Reader, where string, t
 
 	// Older exports lack their starts or their ends.
 	for p := range i.size {
-		start, hasRecords := s.firsts[p]
+		start, hasRecords := firsts[p]
 		if !hasRecords {
 			start = d.Ends[p]
 		}
@@ -75,7 +77,7 @@ func (i *importing) writeKept(ctx context.Context, k *keeper, in *input, where s
 		}
 
 		i.offsets.Add(rec.Topic, rec.Partition, rec.Offset, rec.Offset)
-		if err := k.write(ctx, new(rec.Record), rec.HasTime); err != nil {
+		if err := k.write(ctx, records.Clone(&rec.Record), rec.HasTime); err != nil {
 			return err
 		}
 	}

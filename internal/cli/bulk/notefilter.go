@@ -36,6 +36,12 @@ func (f *noteFilter) fill() {
 	const longestNote = 64 << 20
 
 	beginsLine := !f.inLine
+	if beginsLine {
+		if f.pending = f.takeRecords(); len(f.pending) > 0 {
+			return
+		}
+	}
+
 	f.pending = f.readLine()
 	if !beginsLine || !mayBeginNote(f.pending) {
 		return
@@ -54,6 +60,22 @@ func (f *noteFilter) fill() {
 		f.skipped++
 		f.pending = bytes.Repeat([]byte("\n"), bytes.Count(text, []byte("\n")))
 	}
+}
+
+// takeRecords returns the whole lines that have arrived, up to the first that may begin a note. They are valid until the next read.
+func (f *noteFilter) takeRecords() []byte {
+	arrived, _ := f.in.Peek(f.in.Buffered())
+
+	size := 0
+	for line := range bytes.Lines(arrived) {
+		if line[len(line)-1] != '\n' || mayBeginNote(line) {
+			break
+		}
+		size += len(line)
+	}
+
+	_, _ = f.in.Discard(size) // they are in the buffer
+	return arrived[:size]
 }
 
 // readLine returns a line, or a part of a long one. It is valid until the next call.

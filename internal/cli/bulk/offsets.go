@@ -5,21 +5,36 @@ import (
 	"context"
 	"errors"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/offsetmap"
 	"github.com/klamm/klamm/internal/client/records"
 )
 
+// offsetRun is records of a partition that had consecutive offsets. They are written in order, so they can share one function.
+type offsetRun struct {
+	topic   string
+	end     int64 // the offset that continues it
+	written func(partition int32, offset int64)
+}
+
 // noteOffset returns the function that notes the new offset of a record, or nil if it had none before.
-func (i *importing) noteOffset(rec *records.JSONRecord) func(*kgo.Record) {
+func (i *importing) noteOffset(rec *records.JSONRecord) func(partition int32, offset int64) {
 	if !rec.HasOffset || !rec.HasPartition || i.repartition {
 		return nil
 	}
 
-	topic, offset := rec.Topic, rec.Offset
-	return func(written *kgo.Record) { i.offsets.Add(topic, written.Partition, offset, written.Offset) }
+	run := i.runs[rec.Partition]
+	if run == nil || run.topic != rec.Topic || run.end != rec.Offset {
+		topic, old := rec.Topic, rec.Offset
+		run = &offsetRun{topic: topic, written: func(partition int32, offset int64) {
+			i.offsets.Add(topic, partition, old, offset)
+			old++
+		}}
+		i.runs[rec.Partition] = run
+	}
+
+	run.end = rec.Offset + 1
+	return run.written
 }
 
 // saveOffsets stores the old and new offsets for klamm group import: in the cluster, or else in a file.

@@ -122,7 +122,7 @@ func (r *replaying) run(c *cobra.Command) error {
 	if r.toBrokers != "" || r.toProfile != "" {
 		other = r.Other(r.toBrokers, r.toProfile)
 	}
-	to, err := other.Client(ctx, c, append(records.WriterOptions(), records.FixedPartitioner())...)
+	to, err := other.Client(ctx, c, records.FixedPartitioner())
 	if err != nil {
 		return err
 	}
@@ -298,6 +298,7 @@ func (r *replaying) copy(ctx context.Context, other *app.App, to *client.Client)
 		}
 	}
 	n := int64(0)
+	var out kgo.Record
 	err := r.scan.run(ctx, func(rec *kgo.Record) error {
 		if err := w.Err(); err != nil {
 			return records.ErrStop
@@ -306,13 +307,18 @@ func (r *replaying) copy(ctx context.Context, other *app.App, to *client.Client)
 			return ctx.Err()
 		}
 		n++
-		out := &kgo.Record{Topic: r.to, Partition: rec.Partition, Key: rec.Key, Value: rec.Value, Headers: rec.Headers, Timestamp: rec.Timestamp}
+		out = kgo.Record{Topic: r.to, Partition: rec.Partition, Key: rec.Key, Value: rec.Value, Headers: rec.Headers, Timestamp: rec.Timestamp}
 		if !r.keep {
 			out.Partition = -1
 		}
+		if r.state == "" { // only a saved position needs the marks
+			w.Write(&out, nil)
+			return nil
+		}
+
 		partition, offset := rec.Partition, rec.Offset
 		r.sent(partition, offset)
-		w.Write(out, func(*kgo.Record) { r.wrote(partition, offset) })
+		w.Write(&out, func(int32, int64) { r.wrote(partition, offset) })
 		select {
 		case <-note:
 			return r.save(false)
@@ -367,7 +373,13 @@ func (r *replaying) wrote(partition int32, offset int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m := r.marks[partition]
-	m.written[offset] = true
+	if offset == m.pending[0] { // as usual
+		m.next = offset + 1
+		m.pending = m.pending[1:]
+	} else {
+		m.written[offset] = true
+	}
+
 	for len(m.pending) > 0 && m.written[m.pending[0]] {
 		delete(m.written, m.pending[0])
 		m.next = m.pending[0] + 1

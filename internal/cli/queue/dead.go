@@ -69,7 +69,7 @@ Without any, it moves all of them.`,
 
 	c.RunE = func(c *cobra.Command, args []string) error {
 		ctx := c.Context()
-		cl, err := a.Client(ctx, c, append(records.WriterOptions(), records.FixedPartitioner())...)
+		cl, err := a.Client(ctx, c, records.FixedPartitioner())
 		if err != nil {
 			return err
 		}

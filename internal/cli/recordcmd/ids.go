@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/table"
 	"github.com/klamm/klamm/internal/data/jsonscan"
 	"github.com/klamm/klamm/internal/protocol/dedup"
@@ -85,7 +86,7 @@ func writeOnly(ctx context.Context, read func(context.Context, func(*kgo.Record)
 			}
 		}
 
-		only = r
+		only = records.Clone(r)
 		return nil
 	})
 

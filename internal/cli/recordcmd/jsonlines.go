@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"path/filepath"
 	"strings"
+
+	"github.com/klamm/klamm/internal/client/records"
 )
 
 // maxNamedLines is how many invalid lines of a file get a message of their own.
@@ -22,7 +24,7 @@ type lineChecker struct {
 }
 
 func (c *lineChecker) check(line []byte, position func() string) {
-	if json.Valid(line) {
+	if records.IsJSON(line) {
 		return
 	}
 

@@ -390,7 +390,7 @@ func (p *producing) eachOf(ctx context.Context, name string, write func(*kgo.Rec
 	}
 
 	options := records.SourceOptions{
-		Layout: p.layout, Table: p.table.ReadOptions, Arrays: true, Binary: p.binary, Quotes: encodes, Note: note,
+		Layout: p.layout, Table: p.table.ReadOptions, Arrays: true, Binary: p.binary, Note: note,
 	}
 	src, err := records.NewSource(Interruptible(ctx, in), options)
 	if err != nil {
@@ -434,7 +434,6 @@ func (p *producing) eachOf(ctx context.Context, name string, write func(*kgo.Rec
 // run writes all input.
 func (p *producing) run(c *cobra.Command, opts []kgo.Opt) error {
 	a, ctx := p.app, c.Context()
-	opts = append(records.WriterOptions(), opts...)
 	if !p.delay.isSet() && p.queue == "" { // a topic that the broker creates is neither a delay topic nor a queue
 		opts = append(opts, kgo.AllowAutoTopicCreation())
 	}
@@ -610,46 +609,4 @@ func (p *producing) dryRun(c *cobra.Command, flags *ProducerFlags) error {
 		a.Say("would write 0 records")
 	}
 	return nil
-}
-
-// Interruptible returns a reader that fails with ctx's error when ctx ends, even while r is blocked. The blocked read can
-// then continue until the process ends.
-func Interruptible(ctx context.Context, r io.Reader) io.Reader {
-	return &interruptible{ctx: ctx, r: r, buf: make([]byte, 1<<20)}
-}
-
-// interruptible is an Interruptible reader.
-type interruptible struct {
-	ctx  context.Context
-	r    io.Reader
-	buf  []byte
-	left []byte // unread part of buf
-	err  error
-	done chan struct{} // closed at the end of the current read; nil if there is none
-}
-
-// Read implements io.Reader.
-func (i *interruptible) Read(p []byte) (int, error) {
-	if len(i.left) == 0 {
-		if i.done == nil {
-			i.done = make(chan struct{})
-			go func() {
-				defer close(i.done)
-				var n int
-				n, i.err = i.r.Read(i.buf)
-				i.left = i.buf[:n]
-			}()
-		}
-		select {
-		case <-i.done:
-			i.done = nil
-		case <-i.ctx.Done():
-			return 0, i.ctx.Err()
-		}
-	}
-	n := copy(p, i.left)
-	if i.left = i.left[n:]; len(i.left) == 0 {
-		return n, i.err
-	}
-	return n, nil
 }

@@ -31,7 +31,7 @@ func redrive(a *app.App) *cobra.Command {
 	_ = c.RegisterFlagCompletionFunc("to", a.CompleteTopics())
 	c.RunE = func(c *cobra.Command, args []string) error {
 		ctx := c.Context()
-		cl, err := a.Client(ctx, c, append(records.WriterOptions(), records.FixedPartitioner())...)
+		cl, err := a.Client(ctx, c, records.FixedPartitioner())
 		if err != nil {
 			return err
 		}

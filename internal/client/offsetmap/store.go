@@ -35,7 +35,7 @@ func ID(id kadm.TopicID) string {
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }
 
-// Save adds a map to Topic, which it creates if necessary. cl needs records.WriterOptions.
+// Save adds a map to Topic, which it creates if necessary.
 func Save(ctx context.Context, cl *client.Client, m Map) error {
 	if err := createTopic(ctx, cl); err != nil {
 		return err

@@ -126,7 +126,7 @@ func TestAllDeadJobsAreRetriedInAClusterThatCannotBeginATransaction(t *testing.T
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cluster := testcluster.Start(t, 1, "transaction.state.log.replication.factor=3")
-		raw := cluster.Client(t, append(records.WriterOptions(), sharemember.ClientOption())...)
+		raw := cluster.Client(t, sharemember.ClientOption())
 		config, _ := client.NewConfig(nil, nil)
 		cl := &client.Client{Client: raw, Config: config, Admin: kadm.NewClient(raw), Timeout: 30 * time.Second, Now: time.Now}
 

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client/table"
+	"github.com/klamm/klamm/internal/data/jsonscan"
 	"github.com/klamm/klamm/internal/foundation/text"
 )
 
@@ -21,6 +22,9 @@ const (
 	// Array is a JSON array. Each element becomes a value.
 	Array = "array"
 )
+
+// maxNesting is how deep JSON may be. It is the limit of encoding/json.
+const maxNesting = 10_000
 
 // placed is a record of a document, and the line where it starts.
 type placed struct {
@@ -42,12 +46,15 @@ func (s *Source) readDocument(parse func() (iter.Seq[placed], error)) {
 
 		next, stop := iter.Pull(all)
 		s.stop = stop
+
+		line := 0
+		s.line = func() int { return line }
 		s.next = func() (*JSONRecord, error) {
 			r, ok := next()
 			if !ok {
 				return nil, io.EOF
 			}
-			s.line = func() int { return r.line }
+			line = r.line
 			return r.JSONRecord, nil
 		}
 		return s.next()
@@ -80,7 +87,8 @@ func (s *Source) readTable(in io.Reader) (iter.Seq[placed], error) {
 
 	return func(yield func(placed) bool) {
 		for row := range rows {
-			if !yield(placed{&JSONRecord{Record: kgo.Record{Key: row.Key, Value: row.Value}}, row.Line}) {
+			s.record = JSONRecord{Record: kgo.Record{Key: row.Key, Value: row.Value}}
+			if !yield(placed{&s.record, row.Line}) {
 				return
 			}
 		}
@@ -123,7 +131,7 @@ func (s *Source) readRestOfArray(first []byte, lines *text.Lines) (iter.Seq[plac
 		return nil, err
 	}
 	for element := range elements(array) {
-		if r, err := s.parseJSON(element); err != nil || r.Value == nil && r.Key == nil {
+		if r, err := s.json.parse(element); err != nil || r.Value == nil && r.Key == nil {
 			return values(array), nil
 		}
 	}
@@ -132,7 +140,7 @@ func (s *Source) readRestOfArray(first []byte, lines *text.Lines) (iter.Seq[plac
 		for element, line := range elements(array) {
 			s.noteOnce("the elements have only fields such as key and value, so they are whole records; " +
 				"-f array makes them values")
-			r, _ := s.parseJSON(element) // it has succeeded above
+			r, _ := s.json.parse(element) // it has succeeded above
 			if !yield(placed{r, line}) {
 				return
 			}
@@ -154,10 +162,13 @@ func checkArray(array []byte) error {
 // values yields a record for each element of a valid array, with the element's compact JSON as its value.
 func values(array []byte) iter.Seq[placed] {
 	return func(yield func(placed) bool) {
+		var record JSONRecord
+		var compact []byte
+
 		for element, line := range elements(array) {
-			var compact bytes.Buffer
-			_ = json.Compact(&compact, element) // it is valid
-			if !yield(placed{&JSONRecord{Record: kgo.Record{Value: compact.Bytes()}}, line}) {
+			compact = appendCompact(compact[:0], element)
+			record = JSONRecord{Record: kgo.Record{Value: compact}}
+			if !yield(placed{&record, line}) {
 				return
 			}
 		}
@@ -165,18 +176,16 @@ func values(array []byte) iter.Seq[placed] {
 }
 
 // elements yields the elements of a valid array, and the lines where they start.
-func elements(array []byte) iter.Seq2[json.RawMessage, int] {
-	return func(yield func(json.RawMessage, int) bool) {
-		// The array is valid, so none of these calls can fail.
-		decoder := json.NewDecoder(bytes.NewReader(array))
-		_, _ = decoder.Token()
+func elements(array []byte) iter.Seq2[[]byte, int] {
+	return func(yield func([]byte, int) bool) {
+		s := jsonscan.Scanner{Data: array, MaxDepth: maxNesting}
+		s.Peek()
 
 		line, counted := 1, 0
-		for decoder.More() {
-			var element json.RawMessage
-			_ = decoder.Decode(&element)
+		for i := 0; s.More(i, ']'); i++ {
+			element := s.Skip()
 
-			start := int(decoder.InputOffset()) - len(element)
+			start := s.Pos - len(element)
 			line += bytes.Count(array[counted:start], []byte{'\n'})
 			counted = start
 			if !yield(element, line) {
@@ -184,4 +193,10 @@ func elements(array []byte) iter.Seq2[json.RawMessage, int] {
 			}
 		}
 	}
+}
+
+// IsJSON is json.Valid, and faster for what programs write.
+func IsJSON(b []byte) bool {
+	s := jsonscan.Scanner{Data: b, MaxDepth: maxNesting}
+	return s.SkipCompact() != nil && s.End() == nil || json.Valid(b)
 }

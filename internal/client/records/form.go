@@ -30,6 +30,7 @@ type Form struct {
 	text  *kgo.RecordFormatter // nil for json, CSV and Spreadsheet
 	rows  *table.Writer        // only for CSV
 	sheet *sheet               // only for Spreadsheet
+	shown kgo.Record           // a field, so that no record allocates one
 }
 
 // NewForm returns a Form. It fails if the layout is invalid.
@@ -64,7 +65,8 @@ func (f *Form) Format(b []byte, r *Decoded) ([]byte, error) {
 }
 
 func (f *Form) appendRow(b []byte, r *kgo.Record) ([]byte, error) {
-	shown := *r
+	shown := &f.shown
+	*shown = *r
 	if f.o.Key == Hex || f.o.Key == Base64 {
 		shown.Key = f.show(r.Key, f.o.Key)
 	}
@@ -75,9 +77,9 @@ func (f *Form) appendRow(b []byte, r *kgo.Record) ([]byte, error) {
 	var row []byte
 	var err error
 	if f.sheet != nil {
-		row = f.sheet.append(b, &shown)
+		row = f.sheet.append(b, shown)
 	} else {
-		row, err = f.rows.Append(b, &shown)
+		row, err = f.rows.Append(b, shown)
 	}
 	if err != nil || !f.o.Escape {
 		return row, err
@@ -128,7 +130,8 @@ func (f *Form) append(b []byte, r *kgo.Record, key, value Shown) []byte {
 	if f.o.Key == Text && f.o.Value == Text && !f.o.Escape {
 		return f.text.AppendRecord(b, r)
 	}
-	shown := *r
+	shown := &f.shown
+	*shown = *r
 	shown.Key, shown.Value = f.show(r.Key, f.o.Key), f.show(r.Value, f.o.Value)
 	if f.o.Escape && len(r.Headers) > 0 {
 		shown.Headers = make([]kgo.RecordHeader, len(r.Headers))
@@ -136,7 +139,7 @@ func (f *Form) append(b []byte, r *kgo.Record, key, value Shown) []byte {
 			shown.Headers[i] = kgo.RecordHeader{Key: string(visible([]byte(h.Key))), Value: visible(h.Value)}
 		}
 	}
-	return f.text.AppendRecord(b, &shown)
+	return f.text.AppendRecord(b, shown)
 }
 
 // show returns a key or a value in the chosen format.

@@ -3,11 +3,13 @@ package records
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math/bits"
 	"strconv"
 	"strings"
 	"time"
@@ -55,7 +57,7 @@ func ParseShown(s string) (Shown, error) {
 // value_base64), and null stays null.
 func AppendJSON(b []byte, r *kgo.Record, key, value Shown) []byte {
 	b = append(b, `{"topic":`...)
-	b = appendString(b, r.Topic)
+	b = appendString(b, []byte(r.Topic))
 	b = append(b, `,"partition":`...)
 	b = strconv.AppendInt(b, int64(r.Partition), 10)
 	b = append(b, `,"offset":`...)
@@ -73,7 +75,7 @@ func AppendJSON(b []byte, r *kgo.Record, key, value Shown) []byte {
 			}
 			if utf8.ValidString(h.Key) {
 				b = append(b, `{"key":`...)
-				b = appendString(b, h.Key)
+				b = appendString(b, []byte(h.Key))
 			} else {
 				b = append(b, `{"key_base64":"`...)
 				b = base64.StdEncoding.AppendEncode(b, []byte(h.Key))
@@ -93,7 +95,7 @@ func appendTime(b []byte, t time.Time) []byte {
 	if t = time.UnixMilli(ms).UTC(); t.Year() < 0 || t.Year() > 9999 {
 		return strconv.AppendInt(b, ms, 10)
 	}
-	return t.AppendFormat(b, "2006-01-02T15:04:05.000Z")
+	return text.AppendMillis(b, t)
 }
 
 // appendField appends ,"name":v for text, null and JSON, and ,"name_base64":v or ,"name_hex":v for other bytes.
@@ -114,62 +116,83 @@ func appendField(b []byte, name string, v []byte, as Shown) []byte {
 		b = base64.StdEncoding.AppendEncode(b, v)
 		return append(b, '"')
 	case as == JSON && isStructure(v):
-		b = append(b, '"', ':')
-		buf := bytes.NewBuffer(b)
-		if json.Compact(buf, v) == nil {
-			return buf.Bytes()
-		}
+		return appendCompact(append(b, '"', ':'), v)
 	}
 	b = append(b, '"', ':')
-	return appendString(b, string(v))
+	return appendString(b, v)
 }
 
 // outgrowsBase64 reports whether v is huge, and so full of escapes that its line could exceed MaxLine.
 func outgrowsBase64(v []byte) bool {
-	return len(v) > MaxLine/16 && len(appendString(nil, string(v))) > base64.StdEncoding.EncodedLen(len(v))
+	return len(v) > MaxLine/16 && len(appendString(nil, v)) > base64.StdEncoding.EncodedLen(len(v))
 }
 
 // isStructure reports whether v is a JSON object or array. Strings, numbers and null stay text, because a reader could not
 // distinguish "1" from 1.
 func isStructure(v []byte) bool {
 	t := bytes.TrimLeft(v, " \t\r\n")
-	return len(t) > 1 && (t[0] == '{' || t[0] == '[') && json.Valid(v)
+	return len(t) > 1 && (t[0] == '{' || t[0] == '[') && IsJSON(v)
+}
+
+// appendCompact appends valid JSON without the white space between its tokens.
+func appendCompact(b, valid []byte) []byte {
+	if bytes.IndexByte(valid, ' ') < 0 && bytes.IndexByte(valid, '\n') < 0 &&
+		bytes.IndexByte(valid, '\t') < 0 && bytes.IndexByte(valid, '\r') < 0 {
+		return append(b, valid...)
+	}
+
+	compact := bytes.NewBuffer(b)
+	_ = json.Compact(compact, valid)
+	return compact.Bytes()
 }
 
 // appendString appends a JSON string. s is UTF-8.
-func appendString(b []byte, s string) []byte {
-	const digits = "0123456789abcdef"
+func appendString(b, s []byte) []byte {
+	const ones, highBits = 0x0101010101010101, 0x8080808080808080
+
 	b = append(b, '"')
-	from := 0
-	for i := 0; i < len(s); i++ {
-		c := s[i]
-		if c == 0xc2 && i+1 < len(s) && s[i+1] < 0xa0 { // U+0080 to U+009F, which can control a terminal
-			b = append(b, s[from:i]...)
-			i++
-			b = append(b, '\\', 'u', '0', '0', digits[s[i]>>4], digits[s[i]&15])
-			from = i + 1
-			continue
+	for len(s) > 0 {
+		// Copy a word at once, and keep what comes before its first byte that is DEL, not ASCII, or needs an escape.
+		if len(s) >= 8 {
+			word := binary.LittleEndian.Uint64(s)
+			plain := bits.TrailingZeros64(jsonscan.Stops(word)|(word+ones)&highBits) / 8
+			b = binary.LittleEndian.AppendUint64(b, word)[:len(b)+plain]
+			s = s[plain:]
+			if plain == 8 {
+				continue
+			}
 		}
-		if c >= 0x20 && c != '"' && c != '\\' && c != 0x7f {
-			continue
-		}
-		b = append(b, s[from:i]...)
-		switch c {
-		case '"', '\\':
+
+		size := 1
+		switch c := s[0]; {
+		case c == '"', c == '\\':
 			b = append(b, '\\', c)
-		case '\n':
-			b = append(b, '\\', 'n')
-		case '\r':
-			b = append(b, '\\', 'r')
-		case '\t':
-			b = append(b, '\\', 't')
+		case c < ' ', c == 0x7f:
+			b = appendControl(b, c)
+		case c < utf8.RuneSelf:
+			b = append(b, c)
+		case c == 0xc2 && len(s) > 1 && s[1] < 0xa0: // U+0080 to U+009F, which can control a terminal
+			b = appendControl(b, s[1])
+			size = 2
 		default:
-			b = append(b, '\\', 'u', '0', '0', digits[c>>4], digits[c&15])
+			for size < len(s) && s[size] >= utf8.RuneSelf && s[size] != 0xc2 {
+				size++
+			}
+			b = append(b, s[:size]...)
 		}
-		from = i + 1
+		s = s[size:]
 	}
-	b = append(b, s[from:]...)
 	return append(b, '"')
+}
+
+// appendControl appends the escape for a control character.
+func appendControl(b []byte, c byte) []byte {
+	const digits = "0123456789abcdef"
+
+	if i := strings.IndexByte("\n\r\t", c); i >= 0 {
+		return append(b, '\\', "nrt"[i])
+	}
+	return append(b, '\\', 'u', '0', '0', digits[c>>4], digits[c&15])
 }
 
 // JSONRecord is a record that was read from a line of JSON.
@@ -177,8 +200,19 @@ type JSONRecord struct {
 	kgo.Record
 	// These report which fields the line had.
 	HasTopic, HasPartition, HasOffset, HasTime bool
-	// These report whether the key and the value were JSON strings. A Source sets them if its options have Quotes.
+	// These report whether the key and the value were JSON strings.
 	KeyQuoted, ValueQuoted bool
+}
+
+// Clone returns a copy of a record that shares no memory with it.
+func Clone(r *kgo.Record) *kgo.Record {
+	clone := *r
+	clone.Key = bytes.Clone(r.Key)
+	clone.Value = bytes.Clone(r.Value)
+	clone.Headers = client.Map(r.Headers, func(h kgo.RecordHeader) kgo.RecordHeader {
+		return kgo.RecordHeader{Key: h.Key, Value: bytes.Clone(h.Value)}
+	})
+	return &clone
 }
 
 // jsonInput has the fields of a line.
@@ -208,10 +242,10 @@ type jsonHeader struct {
 // can be a number of milliseconds, and a key or value that is not a string means its compact JSON. Unknown fields are
 // errors, because they would be lost.
 func ParseJSON(line []byte) (*JSONRecord, error) {
-	if r, ok := (&scanner{b: line}).record(); ok {
-		return r, nil
+	if !utf8.Valid(line) {
+		return parseAnyJSON(line)
 	}
-	return parseAnyJSON(line)
+	return new(scanner).parse(line)
 }
 
 // parseAnyJSON is ParseJSON for lines that scanner does not handle.
@@ -228,6 +262,7 @@ func parseAnyJSON(line []byte) (*JSONRecord, error) {
 		return nil, err
 	}
 	r := &JSONRecord{HasTopic: in.Topic != nil, HasPartition: in.Partition != nil, HasOffset: in.Offset != nil}
+	r.KeyQuoted, r.ValueQuoted = bytes.HasPrefix(in.Key, []byte(`"`)), bytes.HasPrefix(in.Value, []byte(`"`))
 	r.Topic, r.Partition, r.Offset = client.Deref(in.Topic), client.Deref(in.Partition), client.Deref(in.Offset)
 	if r.Partition < 0 {
 		return nil, fmt.Errorf("partition %d: must be 0 or more", r.Partition)

@@ -2,13 +2,17 @@ package records
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
+	"fmt"
 	"github.com/klamm/klamm/internal/testing/mutate"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"hash/crc32"
 	"reflect"
 	"strings"
 	"testing"
 	"time"
+	"unicode"
 )
 
 func TestARecordComesBackFromItsLineOfJSONAsItWas(t *testing.T) {
@@ -91,11 +95,13 @@ func TestLinesThatPeopleWriteAreUnderstood(t *testing.T) {
 func FuzzLinesOfJSONAreReadAsTheyAreWritten(f *testing.F) {
 	mutate.Add(f, 100, []byte(`{"topic":"t","partition":1,"offset":2,"timestamp":"2026-01-31T15:04:05.000Z","key":"k","value_base64":"/w==","headers":[{"key":"a","value":null}]}`))
 	mutate.Add(f, 100, []byte(`{"value":{"a":[1,2]},"headers":{"x":"y"},"timestamp":12}`))
+	mutate.Add(f, 300, []byte(`{"key":[],"value":{"a":[1,"é"]},"headers":[{"key":"\ud83d\ude00","value":{}}]}`))
 	mutate.Add(f, 100, []byte(`{"timestamp":"99999999999999999"}`))
 	mutate.Add(f, 100, []byte(`{"topic":"t","timestamp":"2026-02-31T15:04:05.000Z","key":"\u009b\n\\","headers":[{"key_base64":"AA==","value_base64":""},{"key":"","value":"x"}]}`))
 	f.Fuzz(func(t *testing.T, line []byte) {
 		r, err := ParseJSON(line)
-		if slow, serr := parseAnyJSON(line); (serr == nil) != (err == nil) || err == nil && (!same(&r.Record, &slow.Record) || r.HasTime != slow.HasTime || r.HasTopic != slow.HasTopic || r.HasPartition != slow.HasPartition || r.HasOffset != slow.HasOffset || r.Offset != slow.Offset) {
+		if slow, serr := parseAnyJSON(line); (serr == nil) != (err == nil) || err == nil && (!same(&r.Record, &slow.Record) || r.HasTime != slow.HasTime || r.HasTopic != slow.HasTopic || r.HasPartition != slow.HasPartition || r.HasOffset != slow.HasOffset || r.Offset != slow.Offset ||
+			r.KeyQuoted != slow.KeyQuoted || r.ValueQuoted != slow.ValueQuoted) {
 			t.Fatalf("%s\nis quickly  %+v, %v\nand slowly %+v, %v", line, r, err, slow, serr)
 		}
 		if err != nil {
@@ -131,6 +137,40 @@ func BenchmarkParseJSON(b *testing.B) {
 	for b.Loop() {
 		if _, err := ParseJSON(line); err != nil {
 			b.Fatal(err)
+		}
+	}
+}
+
+func FuzzOnlyQuotesBackslashesAndControlCharactersAreEscaped(f *testing.F) {
+	mutate.Add(f, 1000, "some plain text, \"a\\b\"\n\r\t\x00\x7f~ 東京 ¢\u0085\u009f\u00a0 and the rest")
+	short := map[rune]string{'"': `\"`, '\\': `\\`, '\n': `\n`, '\r': `\r`, '\t': `\t`}
+
+	f.Fuzz(func(t *testing.T, s string) {
+		s = strings.ToValidUTF8(s, "")
+
+		want := `"`
+		for _, r := range s {
+			switch {
+			case short[r] != "":
+				want += short[r]
+			case unicode.IsControl(r):
+				want += fmt.Sprintf(`\u%04x`, r)
+			default:
+				want += string(r)
+			}
+		}
+
+		if got := string(appendString(nil, []byte(s))); got != want+`"` {
+			t.Fatalf("%q is written as %s", s, got)
+		}
+	})
+}
+
+func TestTheChecksumIsThatOfStoredFiles(t *testing.T) {
+	for _, ms := range []int64{-1, 0, 1767225600123} {
+		r := &kgo.Record{Timestamp: time.UnixMilli(ms), Key: []byte("key"), Value: []byte("value")}
+		if want := crc32.ChecksumIEEE(append(binary.BigEndian.AppendUint64(nil, uint64(ms)), "keyvalue"...)); Checksum(r) != want {
+			t.Errorf("at %d it is %x; want %x", ms, Checksum(r), want)
 		}
 	}
 }

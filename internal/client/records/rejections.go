@@ -1,128 +1,107 @@
 package records
 
 import (
-	"encoding/binary"
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
-	"net"
 	"strings"
-	"sync/atomic"
 
-	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/kafka/produce"
 )
 
-// maxProduceResponse is the size above which a response is not inspected.
-const maxProduceResponse = 16 << 20
+// maxCulprits is how many invalid records of a batch a failure names.
+const maxCulprits = 10
 
-// rejection is a broker's answer to a batch with an invalid record.
-type rejection = kmsg.ProduceResponseTopicPartition
-
-// responseTap is a connection that keeps the first rejection and the last error message in the produce responses on it. The client
-// library passes on only the error code, and sending the records again to get the message could write them.
-type responseTap struct {
-	net.Conn
-	first   *atomic.Pointer[rejection]
-	last    *atomic.Pointer[string] // the name of the error and the broker's message
-	version atomic.Int32            // of the last produce request; 0 before the first, and -1 once the tap has given up
-	unread  []byte
+// writeFailure is the first record that a Writer has not written.
+type writeFailure struct {
+	number int64 // counted from 1
+	topic  string
+	err    error
+	// answer is err with the broker's own words, or nil.
+	answer *produce.ExplainedError
+	// culprits has a line for each record for which the broker has refused the batch.
+	culprits []string
 }
 
-// Write implements net.Conn. The library writes each request with one call.
-func (t *responseTap) Write(request []byte) (int, error) {
-	if len(request) >= 8 && binary.BigEndian.Uint16(request[4:]) == uint16(kmsg.Produce) {
-		t.version.CompareAndSwap(0, int32(binary.BigEndian.Uint16(request[6:])))
+// newWriteFailure returns the failure of a batch that was given up.
+func newWriteFailure(o produce.Outcome) *writeFailure {
+	f := &writeFailure{number: o.Tickets[0].Number, topic: o.Topic, err: o.Err}
+	if failed, ok := errors.AsType[*produce.WriteError](o.Err); ok {
+		f.err = failed.Err
 	}
-	return t.Conn.Write(request)
-}
 
-// Read implements net.Conn.
-func (t *responseTap) Read(p []byte) (int, error) {
-	n, err := t.Conn.Read(p)
-	version := t.version.Load()
-	if version <= 0 || t.first.Load() != nil {
-		return n, err
+	if f.answer, _ = errors.AsType[*produce.ExplainedError](f.err); f.answer == nil {
+		return f
 	}
-	t.unread = append(t.unread, p[:n]...)
-	for len(t.unread) >= 4 {
-		size := binary.BigEndian.Uint32(t.unread)
-		if size > maxProduceResponse {
-			t.version.Store(-1)
-			break
-		}
-		end := 4 + int(size)
-		if len(t.unread) < end {
-			break
-		}
-		t.inspect(t.unread[4:end], int16(version))
-		t.unread = append(t.unread[:0], t.unread[end:]...)
-	}
-	return n, err
-}
+	f.err = f.answer.Err
 
-func (t *responseTap) inspect(frame []byte, version int16) {
-	response := kmsg.ProduceResponse{Version: version}
-	header := kbin.Reader{Src: frame}
-	header.Int32() // the correlation id
-	if response.IsFlexible() {
-		kmsg.SkipTags(&header)
-	}
-	if response.ReadFrom(header.Src) != nil { // such as the response to a new login
-		return
-	}
-	for _, topic := range response.Topics {
-		for _, partition := range topic.Partitions {
-			if message := client.Deref(partition.ErrorMessage); partition.ErrorCode != 0 && message != "" {
-				t.last.Store(new(kerr.TypedErrorForCode(partition.ErrorCode).Message + ": " + message))
-			}
-			if partition.ErrorCode == kerr.InvalidRecord.Code {
-				t.first.CompareAndSwap(nil, &partition)
-				return
-			}
+	for _, culprit := range o.Culprits {
+		i := int(culprit.RelativeOffset)
+		if i >= 0 && i < len(o.Tickets) && culprit.ErrorMessage != nil && len(f.culprits) < maxCulprits {
+			f.culprits = append(f.culprits, fmt.Sprintf("record %d: %s", o.Tickets[i].Number, *culprit.ErrorMessage))
 		}
 	}
+	return f
 }
 
-// topicPartition identifies a partition.
-type topicPartition struct {
-	topic     string
-	partition int32
+// Failure returns the failure for Err, or nil. to is the destination of the records.
+func (w *Writer) Failure(to string) *failure.Error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	first := w.failure
+	if first == nil {
+		return nil
+	}
+
+	f := failure.Wrap(first.err, "could not write record %d to %s; %s before it were written",
+		first.number, to, humanize.Count(w.done, "record"))
+	if first.answer != nil && f.Why == first.err.Error() {
+		f.Why = inBrokersWords(first.answer)
+	}
+
+	switch {
+	case f.Code == failure.CodeStopped:
+		f.Why = strings.Replace(first.err.Error(), context.Canceled.Error(), "interrupted", 1)
+	case f.Code == failure.CodeNotFound && errors.Is(first.err, kerr.UnknownTopicOrPartition):
+		f.Try = fmt.Sprintf("klamm topic create %s, or klamm topic list", to)
+	case isTooLarge(first.err):
+		f.Try = fmt.Sprintf("klamm topic alter %s --set max.message.bytes=BYTES, with a higher limit", to)
+	case errors.Is(first.err, kerr.InvalidRecord):
+		first.explainInvalid(f)
+	}
+	return f
 }
 
-// explainInvalid adds the broker's reason and a remedy to the failure for an invalid record. The caller holds w.mu.
-func (w *Writer) explainInvalid(f *failure.Error, to string) {
+// inBrokersWords returns the text of an error, with the broker's own message in place of the standard one.
+func inBrokersWords(err error) string {
+	answer, _ := errors.AsType[*produce.ExplainedError](err)
+	code, isCode := errors.AsType[*kerr.Error](err)
+	if answer == nil || answer.Message == "" || !isCode {
+		return err.Error()
+	}
+
+	return code.Message + ": " + answer.Message
+}
+
+// explainInvalid adds the broker's reason and a remedy to the failure for an invalid record.
+func (w *writeFailure) explainInvalid(f *failure.Error) {
+	to := w.topic
 	f.Try = "records of a compacted topic need keys, such as -f '%k\\t%v\\n'; see klamm topic config " + to
-	rejected := w.refusals().rejected.Load()
-	if rejected == nil {
+	if w.answer == nil {
 		return
 	}
-	// Responses name topics by id, so the records are only known if one topic has a failure in that partition.
-	var numbers []int64
-	topics := 0
-	for at, failed := range w.invalid {
-		if at.partition == rejected.Partition {
-			numbers, to = failed, at.topic
-			topics++
-		}
-	}
-	var reasons []string
-	for _, record := range rejected.ErrorRecords {
-		if i := int(record.RelativeOffset); topics == 1 && i >= 0 && i < len(numbers) && record.ErrorMessage != nil {
-			reasons = append(reasons, fmt.Sprintf("record %d: %s", numbers[i], *record.ErrorMessage))
-		}
-	}
-	const maxReasons = 10
-	reason := strings.Join(reasons[:min(len(reasons), maxReasons)], "\n")
-	if reason == "" {
-		reason = client.Deref(rejected.ErrorMessage)
-	}
+
+	reason := cmp.Or(strings.Join(w.culprits, "\n"), w.answer.Message)
 	if reason == "" {
 		return
 	}
+
 	f.Why = kerr.InvalidRecord.Message + ": the broker refuses a whole batch if one record is invalid\n" + reason
 	switch lower := strings.ToLower(reason); {
 	case strings.Contains(lower, "compacted"):

@@ -1,11 +1,15 @@
 package records
 
 import (
+	"bytes"
 	"encoding/base64"
+	"math"
+	"slices"
 	"time"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/data/jsonscan"
 )
 
 // scanner parses lines exactly as AppendJSON writes them, several times faster than a general JSON parser. It gives up on
@@ -13,6 +17,22 @@ import (
 type scanner struct {
 	b  []byte
 	at int
+
+	// These are reused for each line.
+	r          JSONRecord
+	content    []byte // of its keys and values
+	hour       []byte // how the last timestamp began, up to its minutes
+	hourMillis int64  // that time since 1970
+	topic      string // of the last line, which is usually that of the next
+}
+
+// parse is ParseJSON for a line that is known to be UTF-8. The record is valid until the next call.
+func (s *scanner) parse(line []byte) (*JSONRecord, error) {
+	s.b, s.at = line, 0
+	if r, ok := s.record(); ok {
+		return r, nil
+	}
+	return parseAnyJSON(line)
 }
 
 // The fields of a record, as bits of those that a line had.
@@ -28,22 +48,28 @@ const (
 
 // record parses a line. It returns false if the line has another format.
 func (s *scanner) record() (*JSONRecord, bool) {
-	if !utf8.Valid(s.b) || !s.skip('{') {
+	if !s.skip('{') {
 		return nil, false
 	}
-	r := &JSONRecord{}
-	for seen := 0; ; {
-		name, ok := s.plain()
-		if !ok || !s.skip(':') {
+	s.r = JSONRecord{}
+	s.content = slices.Grow(s.content[:0], len(s.b))
+
+	r := &s.r
+	for seen, next := 0, 0; ; {
+		name, ok := s.name(&next)
+		if !ok {
 			return nil, false
 		}
 		field := 0
-		switch string(name) {
+		switch name {
 		case "topic":
 			var topic []byte
 			field = hasTopic
 			topic, ok = s.plain()
-			r.Topic, r.HasTopic = string(topic), true
+			if string(topic) != s.topic {
+				s.topic = string(topic)
+			}
+			r.Topic, r.HasTopic = s.topic, true
 		case "partition":
 			var n int64
 			field = hasPartition
@@ -59,12 +85,14 @@ func (s *scanner) record() (*JSONRecord, bool) {
 			r.HasTime = true
 		case "key":
 			field = hasKey
+			r.KeyQuoted = s.sees('"')
 			r.Key, ok = s.bytes()
 		case "key_base64":
 			field = hasKey
 			r.Key, ok = s.base64()
 		case "value":
 			field = hasValue
+			r.ValueQuoted = s.sees('"')
 			r.Value, ok = s.bytes()
 		case "value_base64":
 			field = hasValue
@@ -84,9 +112,33 @@ func (s *scanner) record() (*JSONRecord, bool) {
 	}
 }
 
+// lineFields are the names in a line, in the order in which AppendJSON writes them.
+var lineFields = [...]string{
+	"topic", "partition", "offset", "timestamp", "key", "key_base64", "value", "value_base64", "headers",
+}
+
+// name reads one of lineFields and its colon. It tries them from the index next on, which it moves past the one that it finds.
+func (s *scanner) name(next *int) (string, bool) {
+	rest := s.b[s.at:]
+	for range lineFields {
+		name := lineFields[*next]
+		*next = (*next + 1) % len(lineFields)
+
+		end := 1 + len(name)
+		if end+1 < len(rest) && rest[end] == '"' && rest[end+1] == ':' && rest[0] == '"' && string(rest[1:end]) == name {
+			s.at += end + 2
+			return name, true
+		}
+	}
+	return "", false
+}
+
+// sees reports whether c is the next character.
+func (s *scanner) sees(c byte) bool { return s.at < len(s.b) && s.b[s.at] == c }
+
 // skip reads c if it is the next character.
 func (s *scanner) skip(c byte) bool {
-	if s.at < len(s.b) && s.b[s.at] == c {
+	if s.sees(c) {
 		s.at++
 		return true
 	}
@@ -99,71 +151,87 @@ func (s *scanner) plain() ([]byte, bool) {
 		return nil, false
 	}
 	from := s.at
-	for ; s.at < len(s.b); s.at++ {
-		switch c := s.b[s.at]; {
-		case c == '"':
-			s.at++
-			return s.b[from : s.at-1], true
-		case c == '\\' || c < 0x20:
-			return nil, false
-		}
-	}
-	return nil, false
+	end := from + jsonscan.PlainPrefix(s.b[from:])
+	s.at = end
+	return s.b[from:end], s.skip('"')
 }
 
 // number reads a whole number from 0 to most.
 func (s *scanner) number(most int64) (int64, bool) {
-	from, n := s.at, int64(0)
-	for ; s.at < len(s.b) && s.b[s.at] >= '0' && s.b[s.at] <= '9' && s.at-from < 19; s.at++ {
-		n = n*10 + int64(s.b[s.at]-'0')
-		if n > most || n < 0 {
-			return 0, false
-		}
+	const maxDigits = 19 // they fit into 64 bits without a sign
+
+	rest := s.b[s.at:]
+	digits, n := 0, uint64(0)
+	for ; digits < min(len(rest), maxDigits) && rest[digits]-'0' <= 9; digits++ {
+		n = n*10 + uint64(rest[digits]-'0')
 	}
-	zero := s.at-from > 1 && s.b[from] == '0'
-	return n, s.at > from && !zero
+
+	s.at += digits
+	return int64(n), n <= uint64(most) && (digits == 1 || digits > 1 && rest[0] != '0')
 }
 
 // time reads a timestamp such as "2026-01-31T10:00:00.000Z".
 func (s *scanner) time() (time.Time, bool) {
-	text, ok := s.plain()
-	if !ok {
+	const form, hourForm = `"2006-01-02T15:04:05.000Z"`, `"2006-01-02T15:`
+
+	if len(s.b)-s.at < len(form) {
 		return time.Time{}, false
 	}
-	t, err := time.Parse("2006-01-02T15:04:05.000Z", string(text))
-	return t, err == nil
+	quoted := s.b[s.at : s.at+len(form)]
+	s.at += len(form)
+
+	// Most records have the hour of the one before, which saves the calendar's arithmetic.
+	hour, rest := quoted[:len(hourForm)], quoted[len(hourForm):]
+	if !bytes.Equal(hour, s.hour) {
+		t, err := time.Parse(time.RFC3339, string(hour[1:])+"00:00Z") // it is much faster than other layouts
+		if err != nil || hour[0] != '"' {
+			return time.Time{}, false
+		}
+		s.hour = append(s.hour[:0], hour...)
+		s.hourMillis = t.UnixMilli()
+	}
+
+	minutes, seconds, millis := decimal(rest[:2]), decimal(rest[3:5]), decimal(rest[6:9])
+	ok := minutes < 60 && seconds < 60 && millis < 1000 && rest[2] == ':' && rest[5] == '.' && string(rest[9:]) == `Z"`
+	return time.UnixMilli(s.hourMillis + (minutes*60+seconds)*1000 + millis).UTC(), ok
 }
 
-// bytes reads a string or null.
+// decimal returns the value of a few digits, and a huge number for other bytes.
+func decimal(digits []byte) (n int64) {
+	for _, c := range digits {
+		if c-'0' > 9 {
+			return math.MaxInt32
+		}
+		n = n*10 + int64(c-'0')
+	}
+	return n
+}
+
+// bytes reads a string, null, an object or an array.
 func (s *scanner) bytes() ([]byte, bool) {
 	if s.at+4 <= len(s.b) && string(s.b[s.at:s.at+4]) == "null" {
 		s.at += 4
 		return nil, true
 	}
 	if !s.skip('"') {
+		return s.structure()
+	}
+
+	content, end := jsonscan.AppendUnescaped(s.content, s.b, s.at)
+	s.at = max(end, s.at)
+	return s.take(content), end >= 0
+}
+
+// structure reads a compact object or array, as consume --value json writes it.
+func (s *scanner) structure() ([]byte, bool) {
+	if !s.sees('{') && !s.sees('[') {
 		return nil, false
 	}
-	from := s.at
-	escaped := false
-	for ; s.at < len(s.b) && s.b[s.at] != '"'; s.at++ {
-		switch c := s.b[s.at]; {
-		case c == '\\':
-			escaped = true
-			s.at++
-		case c < 0x20:
-			return nil, false
-		}
-	}
-	if s.at >= len(s.b) {
-		return nil, false
-	}
-	raw := s.b[from:s.at]
-	s.at++
-	if escaped {
-		b, err := unquote(s.b[from-1 : s.at])
-		return b, err == nil
-	}
-	return append(make([]byte, 0, len(raw)), raw...), true
+
+	nested := jsonscan.Scanner{Data: s.b, Pos: s.at, MaxDepth: maxNesting}
+	value := nested.SkipCompact()
+	s.at = nested.Pos
+	return s.take(append(s.content, value...)), value != nil
 }
 
 // base64 reads a string of base64.
@@ -172,8 +240,15 @@ func (s *scanner) base64() ([]byte, bool) {
 	if !ok {
 		return nil, false
 	}
-	b, err := base64.StdEncoding.AppendDecode(make([]byte, 0, len(t)*3/4), t)
-	return b, err == nil
+	content, err := base64.StdEncoding.AppendDecode(s.content, t)
+	return s.take(content), err == nil
+}
+
+// take returns what has been appended to the content.
+func (s *scanner) take(content []byte) []byte {
+	added := content[len(s.content):len(content):len(content)]
+	s.content = content
+	return added
 }
 
 // headers reads a list of headers, which must not be empty.
@@ -206,6 +281,9 @@ func (s *scanner) header(h *kgo.RecordHeader) bool {
 		var b []byte
 		switch string(name) {
 		case names[0]:
+			if i == 0 && !s.sees('"') {
+				return false
+			}
 			b, ok = s.bytes()
 		case names[1]:
 			b, ok = s.base64()
@@ -213,7 +291,7 @@ func (s *scanner) header(h *kgo.RecordHeader) bool {
 			return false
 		}
 		switch {
-		case !ok || i == 0 && b == nil:
+		case !ok:
 			return false
 		case i == 0:
 			h.Key = string(b)

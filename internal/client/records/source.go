@@ -3,7 +3,6 @@ package records
 import (
 	"bufio"
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -35,8 +34,6 @@ type SourceOptions struct {
 	// Binary keeps every byte of the input. Otherwise, if the layout consists of lines and the first line is text, byte order
 	// marks, UTF-16 and CRLF are converted. JSON is always text.
 	Binary bool
-	// Quotes asks for KeyQuoted and ValueQuoted, which take time.
-	Quotes bool
 	// Note receives messages about input that was converted or may be misread. It may be nil.
 	Note func(format string, args ...any)
 }
@@ -49,6 +46,9 @@ type Source struct {
 	stop  func()     // releases a document; may be nil
 	read  int64
 	noted map[string]bool
+
+	record JSONRecord // the last one, unless json has it
+	json   scanner
 }
 
 // NewSource returns a Source. It fails if the layout is invalid.
@@ -73,9 +73,10 @@ func NewSource(r io.Reader, o SourceOptions) (*Source, error) {
 		return nil, err
 	}
 	l := inspectLayout(o.Layout)
+	blank := JSONRecord{HasPartition: l.partition, HasTime: l.time, HasTopic: l.topic}
 	parse := func() (*JSONRecord, error) {
-		rec := &JSONRecord{HasPartition: l.partition, HasTime: l.time, HasTopic: l.topic}
-		return rec, reader.ReadRecordInto(&rec.Record)
+		s.record = blank
+		return &s.record, reader.ReadRecordInto(&s.record.Record)
 	}
 	lines := &inputLines{in: r, binary: o.Binary || !l.textual, note: s.noteOnce}
 	if l.oneLine {
@@ -88,10 +89,11 @@ func NewSource(r io.Reader, o SourceOptions) (*Source, error) {
 			if s.read == 0 && (string(line) == "[" || bytes.HasPrefix(line, []byte("[{"))) {
 				s.noteOnce("each line is a record; -f array makes one of each element of a JSON array")
 			}
-			return &JSONRecord{Record: kgo.Record{Value: whole(bytes.Clone(line))}}, err
+			s.record = JSONRecord{Record: kgo.Record{Value: whole(line)}}
+			return &s.record, err
 		}
 	case l.oneLine:
-		s.next = s.lineParser(lines, reader, parse)
+		s.next = s.lineParser(lines, blank, lineReader(o.Layout, reader))
 	default:
 		limited := &recordLimit{r: &finalNewline{r: r, add: l.endsInNewline}}
 		if l.textual {
@@ -109,7 +111,7 @@ func NewSource(r io.Reader, o SourceOptions) (*Source, error) {
 }
 
 // Next returns the next record, or io.EOF if the input ends after a complete record. Other errors have the number of the
-// record, counted from 1.
+// record, counted from 1. The record and its bytes are valid until the next call; Clone keeps them.
 func (s *Source) Next() (*JSONRecord, error) {
 	r, err := s.next()
 	switch {
@@ -155,7 +157,7 @@ func (s *Source) nextJSON(lines *text.Lines) (*JSONRecord, error) {
 			return s.next()
 		}
 
-		r, err := s.parseJSON(line)
+		r, err := s.json.parse(line)
 		if err != nil && int64(lines.Number()) != s.read+1 {
 			err = &text.LineError{Line: lines.Number(), Err: err}
 		}
@@ -167,38 +169,40 @@ func (s *Source) nextJSON(lines *text.Lines) (*JSONRecord, error) {
 	}
 }
 
-// parseJSON is ParseJSON with the option Quotes.
-func (s *Source) parseJSON(object []byte) (*JSONRecord, error) {
-	r, err := ParseJSON(object)
-	if err != nil || !s.o.Quotes {
-		return r, err
+// lineReader returns a function that parses one line, so that no field continues into the line after it.
+func lineReader(layout string, reader *kgo.RecordReader) func(line []byte, r *kgo.Record) error {
+	if fields := parseFieldLayout(layout); fields != nil {
+		return fields.parse
 	}
 
-	var raw struct{ Key, Value json.RawMessage }
-	err = json.Unmarshal(object, &raw)
-	r.KeyQuoted, r.ValueQuoted = bytes.HasPrefix(raw.Key, []byte(`"`)), bytes.HasPrefix(raw.Value, []byte(`"`))
-	return r, err
-}
-
-// lineParser returns a function that parses the next line with reader, so that no field continues into the line after it.
-func (s *Source) lineParser(lines *inputLines, reader *kgo.RecordReader, parse func() (*JSONRecord, error)) func() (*JSONRecord, error) {
 	var one bytes.Buffer
 	buffered := bufio.NewReader(&one) // or SetReader would allocate one for each line
+	return func(line []byte, r *kgo.Record) error {
+		one.Reset()
+		one.Write(line)
+		one.WriteByte('\n')
+		buffered.Reset(&one)
+		reader.SetReader(buffered)
+		return reader.ReadRecordInto(r)
+	}
+}
+
+// lineParser returns a function that parses the next line into a copy of blank.
+func (s *Source) lineParser(
+	lines *inputLines, blank JSONRecord, parse func([]byte, *kgo.Record) error,
+) func() (*JSONRecord, error) {
 	return func() (*JSONRecord, error) {
 		for {
 			line, err := lines.next()
 			if err != nil {
 				return nil, err
 			}
-			one.Reset()
-			one.Write(line)
-			one.WriteByte('\n')
-			buffered.Reset(&one)
-			reader.SetReader(buffered)
-			rec, err := parse()
+
+			s.record = blank
+			err = parse(line, &s.record.Record)
 			switch {
 			case err == nil:
-				return rec, nil
+				return &s.record, nil
 			case len(bytes.TrimSpace(line)) == 0:
 				continue
 			case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):

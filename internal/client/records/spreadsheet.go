@@ -34,6 +34,11 @@ var convertible = sync.OnceValue(func() *regexp.Regexp {
 	}, "|") + `)`)
 })
 
+// mayBeConvertible rules out JSON and most words by their first byte, which is much faster than convertible.
+func mayBeConvertible(cell string) bool {
+	return cell != "" && strings.IndexByte(`{["bceghiklpqruvwxyzBCEGHIKLPQRUVWXYZ`, cell[0]) < 0
+}
+
 // sheet writes the layout Spreadsheet.
 type sheet struct {
 	fields  []string // paths in the value, which get columns after the others
@@ -51,7 +56,7 @@ func (s *sheet) append(b []byte, r *kgo.Record) []byte {
 	}
 
 	cells := []string{
-		textCell(appendTime(nil, r.Timestamp)),
+		"'" + string(appendTime(nil, r.Timestamp)), // a spreadsheet would convert it
 		strconv.Itoa(int(r.Partition)),
 		numberCell(strconv.FormatInt(r.Offset, 10)),
 		textCell(r.Key),
@@ -69,7 +74,7 @@ func appendSheetRow(b []byte, cells []string) []byte {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		b = append(b, `"`+strings.ReplaceAll(cell, `"`, `""`)+`"`...)
+		b = text.AppendQuotedCell(b, []byte(cell))
 	}
 
 	return append(b, "\r\n"...)
@@ -82,7 +87,7 @@ func textCell(content []byte) string {
 	}
 
 	cell := text.EscapeFormula(string(content))
-	if convertible().MatchString(cell) {
+	if mayBeConvertible(cell) && convertible().MatchString(cell) {
 		return "'" + cell
 	}
 	return cell
@@ -117,5 +122,8 @@ func fieldCell(field []byte) string {
 
 // headersCell returns headers as the layout json has them.
 func headersCell(headers []kgo.RecordHeader) string {
+	if len(headers) == 0 {
+		return ""
+	}
 	return textCell(table.Field(AppendJSON(nil, &kgo.Record{Headers: headers}, Text, Text), "headers"))
 }

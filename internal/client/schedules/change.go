@@ -146,7 +146,7 @@ func Put(ctx context.Context, cl *client.Client, queue, name string, d Definitio
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: recurring.HeaderZone, Value: []byte(d.Zone)})
 	}
 
-	producer, err := cl.Config.Connect(ctx, append(records.WriterOptions(), records.FixedPartitioner(), kgo.ProducerLinger(0))...)
+	producer, err := cl.Config.Connect(ctx, records.FixedPartitioner(), kgo.ProducerLinger(0))
 	if err != nil {
 		return err
 	}

@@ -56,7 +56,7 @@ type Redriven struct {
 }
 
 // Redrive writes the records of a share group's dead letters again, and commits its position as group klamm-redrive-NAME. Unless it is a
-// dry run, cl needs records.WriterOptions and records.FixedPartitioner.
+// dry run, cl needs records.FixedPartitioner.
 func Redrive(ctx context.Context, cl *client.Client, group string, o RedriveOptions) (Redriven, error) {
 	d := &redrive{cl: cl, group: group, o: o, Redriven: Redriven{From: o.From}}
 	err := d.run(ctx)
@@ -276,7 +276,7 @@ func (d *redrive) deliver(ctx context.Context, position string) error {
 			out.Partition = -1 // by key
 		}
 		l.unwritten = out
-		w.Write(out, func(*kgo.Record) { l.unwritten = nil })
+		w.Write(out, func(int32, int64) { l.unwritten = nil })
 	}
 	w.Flush()
 	n, _ := w.Written()

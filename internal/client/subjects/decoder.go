@@ -14,6 +14,9 @@ import (
 	"github.com/klamm/klamm/internal/data/schema/formats"
 )
 
+// jsonGrowth is about what the names of fields add to a small record. With room for them, its JSON need not be moved.
+const jsonGrowth = 192
+
 // maxBadIDs is how many unknown or unusable ids a Decoder remembers.
 const maxBadIDs = 10_000
 
@@ -92,7 +95,7 @@ func (d *Decoder) decode(ctx context.Context, r *kgo.Record, part schema.Part, d
 	case err != nil:
 		return data, false, d.registry.failed(err, "could not decode topic %s, partition %d, offset %d", r.Topic, r.Partition, r.Offset)
 	}
-	converted, err := s.AppendJSON(nil, payload)
+	converted, err := s.AppendJSON(make([]byte, 0, len(payload)+jsonGrowth), payload)
 	if err != nil {
 		return invalid(fmt.Errorf("does not match schema %s: %w", header, err))
 	}

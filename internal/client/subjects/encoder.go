@@ -145,10 +145,11 @@ func (e *Encoder) Encode(ctx context.Context, r *records.JSONRecord) error {
 }
 
 func (e *Encoder) encode(to encoding, json []byte) ([]byte, error) {
+	header := to.header.Append(make([]byte, 0, len(json))) // the payload is rarely longer than its JSON
 	if s, isAvro := to.schema.(*avro.Schema); isAvro && e.choice.AvroJSON {
-		return s.AppendStandardPayload(to.header.Append(nil), json)
+		return s.AppendStandardPayload(header, json)
 	}
-	return to.schema.AppendPayload(to.header.Append(nil), json, e.choice.Message)
+	return to.schema.AppendPayload(header, json, e.choice.Message)
 }
 
 // readings returns the JSON texts that data can mean, the most likely first. A string in a JSON record can hold a whole

@@ -32,19 +32,18 @@ type reading struct {
 	changed  cell // the first number that JSON spells in another way
 }
 
-func (r *reading) observe(d Decimal, c cell) (number string) {
-	number, ok := d.parse(c.content)
-	if !ok {
+// observe takes a cell, and the number that it is with the separator d, or "".
+func (r *reading) observe(d Decimal, c cell, number string) {
+	if number == "" {
 		r.misfit.keepFirst(c)
-		return ""
+		return
 	}
 
 	r.numbers++
-	r.fraction = r.fraction || strings.Contains(c.content, string(d))
+	r.fraction = r.fraction || strings.IndexByte(c.content, d[0]) >= 0
 	if number != c.content {
 		r.changed.keepFirst(c)
 	}
-	return number
 }
 
 // column is a column of a table that is read: first what its cells look like, and then its type.
@@ -62,8 +61,9 @@ type column struct {
 	ambiguousDate    cell
 	escaped          cell // the first formula with an apostrophe before it
 
-	kind    schema.Kinds // Boolean, Number or String
-	decimal Decimal
+	kind     schema.Kinds // Boolean, Number or String
+	verbatim schema.Kinds // Number or String if that is all that its cells have to become, and otherwise 0
+	decimal  Decimal
 }
 
 func (c *column) observe(at cell) {
@@ -78,19 +78,34 @@ func (c *column) observe(at cell) {
 	}
 
 	at.content = c.normalize(at.content)
+	if isInteger(at.content) { // nothing below applies to it
+		c.point.numbers++
+		c.comma.numbers++
+		return
+	}
 	if isBoolean(at.content) {
 		c.booleans++
 	}
 
-	withPoint, withComma := c.point.observe(Point, at), c.comma.observe(Comma, at)
+	if c.escaped.line == 0 && len(text.UnescapeFormula(at.content)) != len(at.content) {
+		c.escaped.keepFirst(at)
+	}
+
+	if first := at.content[0] | 0x20; first >= 'a' && first <= 'z' { // it is neither a number nor a date
+		c.point.misfit.keepFirst(at)
+		c.comma.misfit.keepFirst(at)
+		return
+	}
+
+	withPoint, _ := Point.parse(at.content)
+	withComma, _ := Comma.parse(at.content)
+	c.point.observe(Point, at, withPoint)
+	c.comma.observe(Comma, at, withComma)
 	if withPoint != "" && withComma != "" && withPoint != withComma {
 		c.ambiguous.keepFirst(at)
 	}
 
-	if text.UnescapeFormula(at.content) != at.content {
-		c.escaped.keepFirst(at)
-	}
-	if c.ambiguousDate.line == 0 && strings.Count(at.content, "/") == 2 {
+	if withPoint == "" && c.ambiguousDate.line == 0 && strings.Count(at.content, "/") == 2 {
 		if _, err := text.ParseTime(at.content, time.UTC); errors.Is(err, text.ErrAmbiguousDate) {
 			c.ambiguousDate = at
 		}
@@ -178,6 +193,12 @@ func (c *column) chooseType(given, usual Decimal, hasCommas bool) error {
 		c.kind = schema.Number
 	}
 
+	switch {
+	case c.accepts != 0:
+	case c.kind == schema.Number && c.reading().changed.line == 0, c.kind == schema.String && c.escaped.line == 0:
+		c.verbatim = c.kind
+	}
+
 	if guessed && c.ambiguous.line > 0 && c.makes(schema.Number) && (!hasCommas || c.point.changed.line > 0) {
 		withPoint, _ := Point.parse(c.ambiguous.content)
 		withComma, _ := Comma.parse(c.ambiguous.content)
@@ -246,6 +267,10 @@ func (c *column) appendValue(b []byte, at cell) ([]byte, error) {
 		return append(b, "null"...), nil
 	case c.times != nil:
 		return c.times.appendValue(b, at)
+	case c.verbatim == schema.Number:
+		return append(b, content...), nil
+	case c.verbatim == schema.String:
+		return quote(b, content), nil
 	case c.makes(schema.Boolean) && isBoolean(content):
 		return append(b, strings.ToLower(content)...), nil
 	case c.makes(schema.Structure) && isStructure(content):
@@ -268,5 +293,6 @@ func isStructure(cell string) bool {
 }
 
 func isBoolean(cell string) bool {
-	return strings.EqualFold(cell, "true") || strings.EqualFold(cell, "false")
+	return len(cell) == len("true") && strings.EqualFold(cell, "true") ||
+		len(cell) == len("false") && strings.EqualFold(cell, "false")
 }

@@ -17,7 +17,7 @@ const (
 // a field has that very name.
 func Field(value []byte, path string) (found []byte) {
 	var nested []byte
-	isObject := eachField(value, func(name string, field []byte) {
+	isObject := eachField(value, maxNesting, func(name string, field []byte) {
 		if name == path {
 			found = field
 		} else if rest, ok := strings.CutPrefix(path, name+"."); ok && nested == nil {
@@ -39,7 +39,7 @@ func Field(value []byte, path string) (found []byte) {
 func Paths(value []byte, limit int) (paths []string) {
 	var add func(prefix string, object []byte, depth int)
 	add = func(prefix string, object []byte, depth int) {
-		eachField(object, func(name string, field []byte) {
+		eachField(object, maxNesting, func(name string, field []byte) {
 			switch {
 			case len(paths) == limit:
 			case field[0] == '{' && depth < maxPathDepth:
@@ -55,8 +55,8 @@ func Paths(value []byte, limit int) (paths []string) {
 }
 
 // eachField passes the fields of an object to each, and reports whether value is a valid object.
-func eachField(value []byte, each func(name string, field []byte)) bool {
-	s := jsonscan.Scanner{Data: value, MaxDepth: maxNesting}
+func eachField(value []byte, maxDepth int, each func(name string, field []byte)) bool {
+	s := jsonscan.Scanner{Data: value, MaxDepth: maxDepth}
 	if s.Peek() != '{' {
 		return false
 	}

@@ -24,6 +24,7 @@ func (r *reader) findHeader() error {
 			return err
 		}
 		if row.Line >= r.HeaderLine {
+			row.Cells = slices.Clone(row.Cells)
 			sample = append(sample, row)
 		}
 		if len(sample) == sampleRows {

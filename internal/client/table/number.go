@@ -20,6 +20,9 @@ const (
 // spacers separate thousands with either decimal separator: the Swiss apostrophes, and the spaces that do not break a line.
 const spacers = "'’\u00a0\u202f"
 
+// maxSafeDigits is how many digits always fit into 64 bits.
+const maxSafeDigits = 18
+
 // ParseDecimal parses point, comma or one of the two characters. An empty text is Unknown.
 func ParseDecimal(s string) (Decimal, error) {
 	switch s {
@@ -37,10 +40,29 @@ func ParseDecimal(s string) (Decimal, error) {
 // sign, those beyond 64 bits, and those like 12E34.
 func (d Decimal) parse(cell string) (number string, ok bool) {
 	unsigned := strings.TrimPrefix(cell, "-")
-	sign := cell[:len(cell)-len(unsigned)]
+	digits := countDigits(unsigned)
+	if digits == 0 {
+		return "", false
+	}
 
+	// Most numbers are spelled as in JSON, and most other cells show that they are none right after their first digits.
+	switch rest := unsigned[digits:]; {
+	case digits > 1 && unsigned[0] == '0':
+		return "", false
+	case rest == "" && digits <= maxSafeDigits, d == Point && strings.HasPrefix(rest, ".") && isDigits(rest[1:]):
+		return cell, true
+	case strings.HasPrefix(rest, ".") && len(rest) < len(".000") && d == Comma:
+		return "", false
+	case rest != "" && rest[0] < utf8.RuneSelf && strings.IndexByte(".,'eE", rest[0]) < 0:
+		return "", false
+	}
+	return d.respell(cell[:len(cell)-len(unsigned)], unsigned)
+}
+
+// respell is parse for a cell with an exponent, a comma, separators between thousands, or many digits.
+func (d Decimal) respell(sign, unsigned string) (number string, ok bool) {
 	mantissa, exponent := unsigned, ""
-	if i := strings.IndexAny(unsigned, "eE"); i >= 0 {
+	if i := strings.IndexFunc(unsigned, func(c rune) bool { return c == 'e' || c == 'E' }); i >= 0 {
 		mantissa, exponent = unsigned[:i], unsigned[i:]
 		if len(exponent) < 3 || len(exponent) > 5 || !strings.Contains("+-", exponent[1:2]) || !isDigits(exponent[2:]) {
 			return "", false
@@ -89,21 +111,33 @@ func normalizeNumber(cell string) string {
 
 // ungroup removes the separators between thousands, if they are all in their places.
 func (d Decimal) ungroup(whole string) string {
-	i := strings.IndexAny(whole, ".,"+spacers)
-	if i < 1 || i > 3 {
+	i := countDigits(whole)
+	first, size := utf8.DecodeRuneInString(whole[i:])
+	if i < 1 || i > 3 || !strings.ContainsRune(".,"+spacers, first) {
 		return whole
 	}
 
-	_, size := utf8.DecodeRuneInString(whole[i:])
-	groups := strings.Split(whole, whole[i:i+size])
-	for _, group := range groups[1:] {
-		if len(group) != 3 {
+	separator := whole[i : i+size]
+	for rest := whole[i:]; rest != ""; rest = rest[size+3:] {
+		if !strings.HasPrefix(rest, separator) || countDigits(rest[size:]) != 3 {
 			return whole
 		}
 	}
-	return strings.Join(groups, "")
+	return strings.ReplaceAll(whole, separator, "")
 }
 
-func isDigits(s string) bool {
-	return s != "" && strings.Trim(s, "0123456789") == ""
+// isInteger reports whether a cell is the same number, spelled as in JSON, with either separator.
+func isInteger(cell string) bool {
+	return len(cell) <= maxSafeDigits && isDigits(cell) && (len(cell) == 1 || cell[0] != '0')
+}
+
+func isDigits(s string) bool { return s != "" && countDigits(s) == len(s) }
+
+// countDigits returns how many digits s begins with.
+func countDigits(s string) int {
+	n := 0
+	for n < len(s) && s[n]-'0' <= 9 {
+		n++
+	}
+	return n
 }

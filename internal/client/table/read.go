@@ -5,12 +5,13 @@ package table
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"iter"
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/foundation/text"
@@ -39,7 +40,7 @@ type ReadOptions struct {
 	Note func(format string, args ...any)
 }
 
-// Record is a row of a table.
+// Record is a row of a table. Its bytes are valid until the next one.
 type Record struct {
 	Line  int    // where the row starts, counted from 1
 	Key   []byte // nil without ReadOptions.Key
@@ -50,7 +51,8 @@ type Record struct {
 type reader struct {
 	ReadOptions
 	content string
-	header  text.Row // its line is 0 if the table has none
+	parts   []text.Part // of the content
+	header  text.Row    // its line is 0 if the table has none
 	columns []*column
 	key     int // the index of the key's column, or -1
 }
@@ -61,7 +63,12 @@ func Read(content string, o ReadOptions) (iter.Seq[Record], error) {
 	if o.Note == nil {
 		o.Note = func(string, ...any) {}
 	}
-	r := &reader{ReadOptions: o, content: content, key: -1}
+
+	parts, err := text.Parts(content, partBytes)
+	if err != nil {
+		return nil, err
+	}
+	r := &reader{ReadOptions: o, content: content, parts: parts, key: -1}
 
 	for _, step := range []func() error{r.findHeader, r.nameColumns, r.scanRows, r.chooseTypes, r.checkCells} {
 		if err := step(); err != nil {
@@ -129,61 +136,6 @@ func (r *reader) noColumn(flag, name string) error {
 	return fmt.Errorf("%s %s: the table has no such column, only %.300s", flag, name, strings.Join(r.header.Cells, ", "))
 }
 
-// repeatsHeader reports whether a row is the header again, as in files that were joined.
-func (r *reader) repeatsHeader(row text.Row) bool {
-	return r.header.Line > 0 && len(row.Cells) > 1 && slices.Equal(row.Cells, r.header.Cells)
-}
-
-// scanRows checks the rows, and shows each column its cells.
-func (r *reader) scanRows() error {
-	var repeated, short int
-	for row, err := range text.Rows(r.content) {
-		switch {
-		case err != nil:
-			return err
-		case row.Line <= r.header.Line:
-			continue
-		case r.repeatsHeader(row):
-			repeated++
-			continue
-		}
-
-		if err := r.checkRow(row); err != nil {
-			return &text.LineError{Line: row.Line, Err: err}
-		}
-		if row.Width < len(r.columns) {
-			short++
-			if short <= maxNamedRows {
-				r.Note("line %d has only %d of %d cells; the columns from %s on are read as empty",
-					row.Line, row.Width, len(r.columns), r.columns[row.Width].name)
-			}
-		}
-
-		for i, content := range row.Cells {
-			r.columns[i].observe(cell{row.Line, content})
-		}
-	}
-
-	if short > maxNamedRows {
-		r.Note("%d rows have too few cells; --dry-run checks a file and writes nothing", short)
-	}
-	if repeated > 0 {
-		r.Note("lines that repeat the header are skipped: %d", repeated)
-	}
-	return nil
-}
-
-func (r *reader) checkRow(row text.Row) error {
-	if len(row.Cells) > len(r.columns) {
-		return fmt.Errorf("the row has %d cells, and the header %d; put cells that contain a delimiter in quotes, "+
-			"or name the header's line with --header-line", len(row.Cells), len(r.columns))
-	}
-	if r.key >= 0 && cellAt(row, r.key) == "" {
-		return fmt.Errorf("the key in column %s is empty; fill it in, or leave out --key-column", r.Key)
-	}
-	return nil
-}
-
 // chooseTypes gives each column its type. Numbers that fit both decimal separators follow the others in the table.
 func (r *reader) chooseTypes() error {
 	usual := r.Decimal
@@ -223,33 +175,26 @@ func (r *reader) checkCells() error {
 // rows yields the rows below the header.
 func (r *reader) rows(yield func(text.Row) bool) {
 	for row := range text.Rows(r.content) { // scanRows has seen no error
-		if row.Line > r.header.Line && !r.repeatsHeader(row) && !yield(row) {
+		if r.isData(row) && !yield(row) {
 			return
 		}
 	}
 }
 
-func (r *reader) records(yield func(Record) bool) {
-	for row := range r.rows {
-		record := Record{Line: row.Line, Value: r.object(row)}
-		if r.key >= 0 {
-			record.Key = []byte(text.UnescapeFormula(row.Cells[r.key]))
-		}
-		if !yield(record) {
-			return
-		}
-	}
-}
+func (r *reader) isData(row text.Row) bool { return row.Line > r.header.Line && !r.repeatsHeader(row) }
 
-func (r *reader) object(row text.Row) []byte {
-	b := []byte{'{'}
+// appendObject appends a row as JSON. Once checkCells has run, several goroutines may call it.
+func (r *reader) appendObject(b []byte, row text.Row) []byte {
+	b = append(b, '{')
+	empty := len(b)
+
 	for i, c := range r.columns {
 		content := cellAt(row, i)
 		if content == "" && c.omitsEmpty() {
 			continue
 		}
 
-		if len(b) > 1 {
+		if len(b) > empty {
 			b = append(b, ',')
 		}
 		b, _ = c.appendValue(append(b, c.member...), cell{row.Line, content}) // checkCells has seen no error
@@ -265,11 +210,32 @@ func cellAt(row text.Row, i int) string {
 	return row.Cells[i]
 }
 
-// quote appends a JSON string.
+// quote appends a JSON string. It escapes what encoding/json does, except for HTML.
 func quote(b []byte, s string) []byte {
-	out := bytes.NewBuffer(b)
-	encoder := json.NewEncoder(out)
-	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(s) // a string always has a JSON form
-	return bytes.TrimSuffix(out.Bytes(), []byte{'\n'})
+	if isPlain(s) {
+		return append(append(append(b, '"'), s...), '"')
+	}
+
+	start := len(b)
+	b, _ = jsontext.AppendQuote(b, s) // it replaces what is not UTF-8
+	if strings.IndexByte(s, 0xe2) < 0 {
+		return b
+	}
+
+	for _, separator := range [][2]string{{"\u2028", `\u2028`}, {"\u2029", `\u2029`}} {
+		if strings.Contains(s, separator[0]) {
+			b = append(b[:start], bytes.ReplaceAll(b[start:], []byte(separator[0]), []byte(separator[1]))...)
+		}
+	}
+	return b
+}
+
+// isPlain reports whether s is ASCII that needs no escapes in JSON.
+func isPlain(s string) bool {
+	for _, c := range []byte(s) {
+		if c-' ' >= utf8.RuneSelf-' ' || c == '"' || c == '\\' {
+			return false
+		}
+	}
+	return true
 }

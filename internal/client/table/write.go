@@ -2,7 +2,6 @@ package table
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,25 +19,25 @@ const wholeValue = "%v"
 
 // part is a column that is not a field of the value.
 type part struct {
-	name string
-	of   func(*kgo.Record) string
+	name   string
+	append func([]byte, *kgo.Record) []byte
 }
 
 // partOf returns the part of a record that a verb of franz-go's record format stands for.
 func partOf(verb string) (p part, ok bool) {
 	switch verb {
 	case "%t":
-		return part{"topic", func(r *kgo.Record) string { return r.Topic }}, true
+		return part{"topic", func(b []byte, r *kgo.Record) []byte { return append(b, r.Topic...) }}, true
 	case "%p":
-		return part{"partition", func(r *kgo.Record) string { return strconv.Itoa(int(r.Partition)) }}, true
+		return part{"partition", func(b []byte, r *kgo.Record) []byte { return strconv.AppendInt(b, int64(r.Partition), 10) }}, true
 	case "%o":
-		return part{"offset", func(r *kgo.Record) string { return strconv.FormatInt(r.Offset, 10) }}, true
+		return part{"offset", func(b []byte, r *kgo.Record) []byte { return strconv.AppendInt(b, r.Offset, 10) }}, true
 	case "%d":
-		return part{"timestamp", func(r *kgo.Record) string { return r.Timestamp.UTC().Format("2006-01-02T15:04:05.000Z") }}, true
+		return part{"timestamp", func(b []byte, r *kgo.Record) []byte { return text.AppendMillis(b, r.Timestamp) }}, true
 	case "%k":
-		return part{"key", func(r *kgo.Record) string { return string(r.Key) }}, true
+		return part{"key", func(b []byte, r *kgo.Record) []byte { return append(b, r.Key...) }}, true
 	case wholeValue:
-		return part{"value", func(r *kgo.Record) string { return string(r.Value) }}, true
+		return part{"value", func(b []byte, r *kgo.Record) []byte { return append(b, r.Value...) }}, true
 	}
 	return part{}, false
 }
@@ -49,6 +48,19 @@ type Writer struct {
 	columns []string
 	chosen  bool // by the user, who wants no other fields
 	started bool // the header has been written
+
+	// The first record sets these.
+	sources     []source // of the columns
+	fields      fieldCells
+	needsObject bool // the fields are all that a row has of its value
+
+	partCell []byte
+}
+
+// source is where a column gets its cells: from a part of the record, or else from a field.
+type source struct {
+	part
+	field int // an index in the Writer's fields
 }
 
 // NewWriter returns a Writer of these columns: names of fields, or %t, %p, %o, %d, %k and %v for the topic, partition, offset,
@@ -64,115 +76,80 @@ func NewWriter(columns []string) (*Writer, error) {
 
 // Append appends a record's row to b, and the header before the first. It fails for a record that would lose a part of its value.
 func (w *Writer) Append(b []byte, r *kgo.Record) ([]byte, error) {
-	names, cells, isObject := fieldsOf(r.Value)
+	if w.sources == nil {
+		w.plan(r.Value)
+	}
+
+	isObject := w.fields.read(r.Value)
+	if err := w.checkFit(r.Value, isObject); err != nil {
+		return b, err
+	}
+
+	row := b
+	if !w.started {
+		row = w.appendHeader(row)
+	}
+
+	for _, from := range w.sources {
+		if from.append == nil {
+			row = append(text.AppendSafeCell(row, w.fields.cells[from.field]), ',')
+			continue
+		}
+
+		w.partCell = from.append(w.partCell[:0], r)
+		if !utf8.Valid(w.partCell) || !isObject && bytes.IndexByte(w.partCell, 0) >= 0 {
+			return b, errors.New("it is not text; use --decode if it has a schema, or else --key hex or --value hex")
+		}
+		row = append(text.AppendSafeCell(row, w.partCell), ',')
+	}
+
+	w.started = true
+	row[len(row)-1] = '\n'
+	return row, nil
+}
+
+// plan finds the source of each column. Unless the user has chosen them, they are the fields of the first value.
+func (w *Writer) plan(first []byte) {
 	if len(w.columns) == 0 {
-		w.columns = names
+		w.columns = fieldNames(first)
 	}
 	if len(w.columns) == 0 {
 		w.columns = []string{wholeValue}
 	}
 
-	if err := w.checkFit(names, isObject || r.Value == nil); err != nil {
-		return b, err
-	}
-
-	row := make([]string, len(w.columns))
-	for i, name := range w.columns {
-		row[i] = cells[name]
-		if p, ok := w.part(name); ok {
-			row[i] = p.of(r)
-		}
-		if !utf8.ValidString(row[i]) || strings.Contains(row[i], "\x00") && !isObject {
-			return b, errors.New("it is not text; use --decode if it has a schema, or else --key hex or --value hex")
+	for _, column := range w.columns {
+		// A field may merely have the name of a verb.
+		if p, ok := partOf(column); ok && (w.chosen || len(w.columns) == 1 && column == wholeValue) {
+			w.sources = append(w.sources, source{part: p})
+		} else {
+			w.sources = append(w.sources, source{part: part{name: column}, field: w.fields.index(column)})
 		}
 	}
 
-	if !w.started {
-		w.started = true
-		b = appendRow(b, w.header())
-	}
-	return appendRow(b, row), nil
+	w.needsObject = len(w.fields.names) > 0 && !slices.Contains(w.columns, wholeValue)
 }
 
-// part is partOf, except for a field that merely has the name of a verb.
-func (w *Writer) part(column string) (part, bool) {
-	p, ok := partOf(column)
-	return p, ok && (w.chosen || len(w.columns) == 1 && column == wholeValue)
-}
-
-// checkFit returns an error if a value with these fields has no place in the columns.
-func (w *Writer) checkFit(names []string, hasFields bool) error {
-	isField := func(column string) bool {
-		_, isPart := w.part(column)
-		return !isPart
-	}
-	if slices.Contains(w.columns, wholeValue) || !slices.ContainsFunc(w.columns, isField) {
+// checkFit returns an error if the value whose fields have been read has no place in the columns.
+func (w *Writer) checkFit(value []byte, isObject bool) error {
+	switch {
+	case !w.needsObject || value == nil:
 		return nil
-	}
-	if !hasFields {
+	case !isObject:
 		return errors.New("its value is not a JSON object in UTF-8; add %v to --columns to get whole values")
-	}
-	if w.chosen {
+	case w.chosen || !w.fields.hasOther:
 		return nil
 	}
 
-	added := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(w.columns, name) })
-	if len(added) > 0 {
-		return fmt.Errorf("it has the field %.100q, which the first record lacks; name all columns with --columns %.1000s",
-			added[0], strings.Join(slices.Concat(w.columns, added), ","))
-	}
-	return nil
+	added := slices.DeleteFunc(fieldNames(value), func(name string) bool { return slices.Contains(w.columns, name) })
+	return fmt.Errorf("it has the field %.100q, which the first record lacks; name all columns with --columns %.1000s",
+		added[0], strings.Join(slices.Concat(w.columns, added), ","))
 }
 
-func (w *Writer) header() []string {
-	names := slices.Clone(w.columns)
-	for i, column := range names {
-		if p, ok := w.part(column); ok {
-			names[i] = p.name
-		}
-	}
-	return names
-}
-
-func appendRow(b []byte, cells []string) []byte {
-	for i := range cells {
-		cells[i] = text.EscapeFormula(cells[i])
-	}
-	return append(b, text.FormatRow(cells...)...)
-}
-
-// fieldsOf returns the names of a JSON object's fields in their order, and a cell for each. Null is an empty cell, and a nested
-// value stays JSON.
-func fieldsOf(value []byte) (names []string, cells map[string]string, isObject bool) {
-	if !bytes.HasPrefix(bytes.TrimSpace(value), []byte{'{'}) || !utf8.Valid(value) || !json.Valid(value) {
-		return nil, nil, false
+func (w *Writer) appendHeader(b []byte) []byte {
+	for _, from := range w.sources {
+		b = append(text.AppendSafeCell(b, []byte(from.name)), ',')
 	}
 
-	// The value is valid, so none of these calls can fail.
-	decoder := json.NewDecoder(bytes.NewReader(value))
-	_, _ = decoder.Token()
-	cells = map[string]string{}
-	for decoder.More() {
-		token, _ := decoder.Token()
-		var raw json.RawMessage
-		_ = decoder.Decode(&raw)
-
-		name := token.(string)
-		if _, repeated := cells[name]; !repeated {
-			names = append(names, name)
-		}
-		cells[name] = cellOf(raw)
-	}
-	return names, cells, true
-}
-
-func cellOf(raw json.RawMessage) string {
-	var s string
-	if json.Unmarshal(raw, &s) == nil { // a string, or null
-		return s
-	}
-
-	var compact bytes.Buffer
-	_ = json.Compact(&compact, raw) // it is valid
-	return compact.String()
+	b[len(b)-1] = '\n'
+	return b
 }

@@ -2,13 +2,11 @@ package text
 
 import (
 	"bytes"
-	"encoding/csv"
-	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"strconv"
 	"strings"
+	"unsafe"
 )
 
 // MaxCSVLine is the size limit of a line of CSV, in bytes.
@@ -20,12 +18,17 @@ const delimiters = ",;\t|"
 // Row is a row of CSV.
 type Row struct {
 	Line  int      // where the row starts, counted from 1
-	Cells []string // at least one
+	Cells []string // at least one; Rows reuses the slice for the next row
 	Width int      // the number of cells, including the empty ones at the end
 }
 
-// DecodeCSV is Decode that keeps the line endings within quotes, which are part of a cell.
+// DecodeCSV is Decode that keeps the line endings within quotes, which are part of a cell. A table can be large, so the result may
+// share the memory of b, which must not change afterwards.
 func DecodeCSV(b []byte) (string, error) {
+	if isDecoded(b) {
+		return unsafe.String(unsafe.SliceData(b), len(b)), nil
+	}
+
 	quoted := false
 	return decode(b, func(line []byte) bool {
 		quoted = quoted != (bytes.Count(line, []byte{'"'})%2 == 1)
@@ -38,41 +41,84 @@ func DecodeCSV(b []byte) (string, error) {
 // of a row, and empty rows. Titles and headers are rows like any other. A *LineError ends the sequence.
 func Rows(s string) iter.Seq2[Row, error] {
 	return func(yield func(Row, error) bool) {
-		if err := checkLineSizes(s); err != nil {
+		parts, err := Parts(s, len(s))
+		if err != nil {
 			yield(Row{}, err)
+		} else if len(parts) > 0 {
+			parts[0].Rows(yield)
+		}
+	}
+}
+
+// Part is some consecutive rows of CSV.
+type Part struct{ start splitter }
+
+// Parts divides CSV into parts of at least so many bytes, except for the last, so that several goroutines can read them. Up to the
+// first error, their rows are those of Rows.
+func Parts(s string, bytes int) (parts []Part, err error) {
+	if err := checkLineSizes(s); err != nil {
+		return nil, err
+	}
+
+	delimiter, rest := findDelimiter(s)
+	for line := 1; rest != ""; {
+		end := rowEnd(rest, bytes)
+		parts = append(parts, Part{splitter{text: rest[:end], line: line, delimiter: byte(delimiter)}})
+		line += strings.Count(rest[:end], "\n")
+		rest = rest[end:]
+	}
+	return parts, nil
+}
+
+// rowEnd returns the end of the row that an index is in. In valid CSV, an even number of quotes comes before it.
+func rowEnd(s string, index int) int {
+	if index >= len(s) {
+		return len(s)
+	}
+
+	quotes := strings.Count(s[:index], `"`)
+	for line := range strings.Lines(s[index:]) {
+		index += len(line)
+		quotes += strings.Count(line, `"`)
+		if quotes%2 == 0 {
+			break
+		}
+	}
+	return index
+}
+
+// Rows yields the rows of the part. A *LineError ends them.
+func (p Part) Rows(yield func(Row, error) bool) {
+	split := p.start
+
+	var cells []string
+	for split.pos < len(split.text) {
+		line := split.line
+
+		var err error
+		if cells, err = split.appendRow(cells[:0]); err != nil {
+			yield(Row{}, &LineError{line, fmt.Errorf("%w; put the cell in quotes, and double the quotes in it", err)})
 			return
 		}
-		delimiter, body := findDelimiter(s)
-		body = strings.ReplaceAll(body, "\r\n", "\r\r\n") // the reader drops one CR, even within quotes
-		r := csv.NewReader(strings.NewReader(body))
-		r.Comma, r.FieldsPerRecord, r.TrimLeadingSpace = delimiter, -1, delimiter != '\t'
-		for {
-			start := r.InputOffset()
-			cells, err := r.Read()
-			if errors.Is(err, io.EOF) {
-				return
-			}
-			if bad, ok := errors.AsType[*csv.ParseError](err); ok {
-				yield(Row{}, &LineError{bad.StartLine, fmt.Errorf("%w; put the cell in quotes, and double the quotes in it", bad.Err)})
-				return
-			}
-			line, _ := r.FieldPos(0)
-			source := strings.ReplaceAll(body[start:r.InputOffset()], "\r\n", "\n")
-			row := Row{Line: line, Cells: trimCells(cells, source), Width: len(cells)}
-			if len(row.Cells) > 0 && !yield(row, nil) {
-				return
-			}
+
+		row := Row{Line: line, Cells: cells, Width: len(cells)}
+		for len(row.Cells) > 0 && row.Cells[len(row.Cells)-1] == "" {
+			row.Cells = row.Cells[:len(row.Cells)-1]
+		}
+		if len(row.Cells) > 0 && !yield(row, nil) {
+			return
 		}
 	}
 }
 
 // checkLineSizes refuses a line that exceeds MaxCSVLine.
 func checkLineSizes(s string) error {
-	number := 0
-	for line := range strings.SplitSeq(s, "\n") {
-		if number++; len(line) > MaxCSVLine {
-			return &LineError{number, &LimitError{MaxCSVLine}}
+	for start := 0; len(s)-start > MaxCSVLine; {
+		end := strings.LastIndexByte(s[start:start+MaxCSVLine+1], '\n')
+		if end < 0 {
+			return &LineError{strings.Count(s[:start], "\n") + 1, &LimitError{MaxCSVLine}}
 		}
+		start += end + 1
 	}
 	return nil
 }
@@ -92,8 +138,12 @@ func findDelimiter(s string) (delimiter rune, body string) {
 	var lines, total [len(delimiters)]int // how many lines have each delimiter, and how often it occurs
 	var seen [len(delimiters)]bool
 	quoted := false
-	for _, c := range s[:min(len(s), MaxCSVLine)] {
-		switch i := strings.IndexRune(delimiters, c); {
+	for _, c := range []byte(s[:min(len(s), MaxCSVLine)]) {
+		if cellBytes[c]&needsQuotes == 0 {
+			continue
+		}
+
+		switch i := strings.IndexByte(delimiters, c); {
 		case c == '"':
 			quoted = !quoted
 		case quoted:
@@ -113,38 +163,6 @@ func findDelimiter(s string) (delimiter rune, body string) {
 		}
 	}
 	return rune(delimiters[best]), s
-}
-
-// trimCells removes the spaces around cells that have no quotes in source, and the empty cells at the end.
-func trimCells(cells []string, source string) []string {
-	for i, cell := range cells {
-		if trimmed := strings.TrimSpace(cell); trimmed != cell && !strings.Contains(source, quote(cell)) {
-			cells[i] = trimmed
-		}
-	}
-	for len(cells) > 0 && cells[len(cells)-1] == "" {
-		cells = cells[:len(cells)-1]
-	}
-	return cells
-}
-
-// quote puts a cell in quotes.
-func quote(cell string) string { return `"` + strings.ReplaceAll(cell, `"`, `""`) + `"` }
-
-// FormatRow returns a line of CSV with commas. Unlike encoding/csv, it also quotes the cells that Rows would trim, or that a
-// spreadsheet with another delimiter would split.
-func FormatRow(cells ...string) string {
-	var b strings.Builder
-	for i, cell := range cells {
-		if i > 0 {
-			b.WriteByte(',')
-		}
-		if strings.ContainsAny(cell, delimiters+"\"\r\n") || strings.TrimSpace(cell) != cell {
-			cell = quote(cell)
-		}
-		b.WriteString(cell)
-	}
-	return b.String() + "\n"
 }
 
 // ParseInt is strconv.ParseInt in base 10 for the cell of a table. It allows spaces around the number, and the ".0" that some

@@ -1,6 +1,7 @@
 package text
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
@@ -48,7 +49,32 @@ func Check(b []byte) error {
 // NewReader returns a reader that removes a byte order mark, and converts what follows one of UTF-16 to UTF-8. All other
 // bytes stay as they are. It never waits for more than a line, so r can be a terminal.
 func NewReader(r io.Reader) io.Reader {
-	return transform.NewReader(r, &decoder{Transformer: unicode.BOMOverride(transform.Nop)})
+	return &markReader{in: bufio.NewReader(r)}
+}
+
+// markReader looks at the first byte, and spares a stream without a byte order mark the decoder's small buffers.
+type markReader struct {
+	in     *bufio.Reader
+	chosen io.Reader // nil before the first byte
+	err    error     // a terminal reports its end only once
+}
+
+// Read implements io.Reader.
+func (m *markReader) Read(p []byte) (n int, err error) {
+	if m.chosen == nil && m.err == nil {
+		var first []byte
+		first, m.err = m.in.Peek(1)
+
+		m.chosen = m.in
+		if m.err == nil && first[0] >= byteOrderMark[0] { // those of UTF-16 begin with higher bytes
+			m.chosen = transform.NewReader(m.in, &decoder{Transformer: unicode.BOMOverride(transform.Nop)})
+		}
+	}
+
+	if m.err == nil {
+		n, m.err = m.chosen.Read(p)
+	}
+	return n, m.err
 }
 
 // decoder is BOMOverride that fails where that would replace invalid UTF-16 with U+FFFD.

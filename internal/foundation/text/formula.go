@@ -32,6 +32,10 @@ func EscapeFormula(cell string) string {
 
 // UnescapeFormula undoes EscapeFormula.
 func UnescapeFormula(cell string) string {
+	if strings.IndexByte(cell, '\'') < 0 {
+		return cell
+	}
+
 	var plain strings.Builder
 	done := 0
 	for sign := range formulaStarts(cell) {
@@ -45,12 +49,26 @@ func UnescapeFormula(cell string) string {
 // formulaStarts returns the index of each sign that can start a formula.
 func formulaStarts(cell string) iter.Seq[int] {
 	return func(yield func(int) bool) {
-		for i, r := range cell {
+		for i := nextSign(cell, 0); i >= 0; i = nextSign(cell, i+1) {
+			r, _ := utf8.DecodeRuneInString(cell[i:])
 			if strings.ContainsRune(formulaSigns, r) && startsFormula(cell[:i], cell[i:]) && !yield(i) {
 				return
 			}
 		}
 	}
+}
+
+// nextSign returns the next index at which a formula may start, or -1. It passes over the signs within words and dates.
+func nextSign[T string | []byte](cell T, from int) int {
+	for i := from; i < len(cell); i++ {
+		if cellBytes[cell[i]]&mayBeSign == 0 {
+			continue
+		}
+		if i == 0 || cell[i-1] == ';' || cell[i-1] >= utf8.RuneSelf || isPadding(rune(cell[i-1])) {
+			return i
+		}
+	}
+	return -1
 }
 
 // startsFormula judges the sign at the beginning of rest.
@@ -77,5 +95,8 @@ func startsFormula(before, rest string) bool {
 // isPadding reports whether a spreadsheet may drop a character before a formula, as LibreOffice drops NUL. Apostrophes count
 // too, so that escaping can be undone.
 func isPadding(r rune) bool {
-	return r == '"' || r == '\'' || unicode.In(r, unicode.Z, unicode.Cc, unicode.Cf)
+	if r < utf8.RuneSelf {
+		return r <= ' ' || r == '"' || r == '\'' || r == 0x7f
+	}
+	return unicode.In(r, unicode.Z, unicode.Cc, unicode.Cf)
 }

@@ -7,6 +7,9 @@ import (
 	"io"
 )
 
+// maxReusedLine is how much of a long line goes into memory that the next one uses again.
+const maxReusedLine = 2 << 20
+
 // Lines reads a stream line by line. It returns a line as soon as its ending arrives, so the stream can be a terminal.
 type Lines struct {
 	in         *bufio.Reader
@@ -17,6 +20,7 @@ type Lines struct {
 	terminated bool
 	number     int
 	err        error
+	start      []byte // of a line that spans several reads
 }
 
 // NewLines returns Lines that read text, as Decode does. A line has at most limit bytes.
@@ -82,14 +86,15 @@ func (l *Lines) ending() string {
 
 // read returns the bytes of the next line.
 func (l *Lines) read() ([]byte, error) {
-	var parts [][]byte // a growing slice would need several times the limit before it is refused
+	l.start = l.start[:0]
+	var parts [][]byte // after start; a growing slice would need several times the limit before it is refused
 	for size := 0; ; {
 		if _, err := l.in.Peek(1); err != nil {
 			if size == 0 || !errors.Is(err, io.EOF) {
 				return nil, err
 			}
 			l.terminated, l.err = false, io.EOF
-			return bytes.Join(parts, nil), nil
+			return l.join(parts), nil
 		}
 		part, _ := l.in.Peek(l.in.Buffered())
 		if l.afterCR {
@@ -108,14 +113,26 @@ func (l *Lines) read() ([]byte, error) {
 		switch size += len(part); {
 		case size > l.limit:
 			return nil, &LimitError{int64(l.limit)}
-		case !l.terminated:
-			parts = append(parts, bytes.Clone(part))
-		case parts == nil:
+		case l.terminated && size == len(part):
 			return part, nil
+		case size <= maxReusedLine:
+			l.start = append(l.start, part...)
 		default:
-			return bytes.Join(append(parts, part), nil), nil
+			parts = append(parts, bytes.Clone(part))
+		}
+
+		if l.terminated {
+			return l.join(parts), nil
 		}
 	}
+}
+
+// join returns a line that has not arrived at once.
+func (l *Lines) join(parts [][]byte) []byte {
+	if parts == nil {
+		return l.start
+	}
+	return bytes.Join(append([][]byte{l.start}, parts...), nil)
 }
 
 // indexEnd returns the index of the first line ending in b, or -1.

@@ -92,7 +92,7 @@ func ReadAll(r io.Reader, limit int64) (string, error) {
 
 // ReadAllBytes returns the exact bytes of a stream of at most limit bytes.
 func ReadAllBytes(r io.Reader, limit int64) ([]byte, error) {
-	b, err := io.ReadAll(io.LimitReader(r, limit+1))
+	b, err := readAll(io.LimitReader(r, limit+1), min(sizeOf(r), limit))
 	if err != nil {
 		return nil, err
 	}
@@ -102,9 +102,38 @@ func ReadAllBytes(r io.Reader, limit int64) ([]byte, error) {
 	return b, nil
 }
 
+// sizeOf returns the size of a regular file, and 0 for other readers.
+func sizeOf(r io.Reader) int64 {
+	if f, ok := r.(interface{ Stat() (fs.FileInfo, error) }); ok {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			return info.Size()
+		}
+	}
+	return 0
+}
+
+// readAll is io.ReadAll that needs no copy if r has the expected size.
+func readAll(r io.Reader, expected int64) ([]byte, error) {
+	if expected == 0 {
+		return io.ReadAll(r)
+	}
+
+	all := bytes.NewBuffer(make([]byte, 0, expected+bytes.MinRead))
+	_, err := all.ReadFrom(r)
+	return all.Bytes(), err
+}
+
 // Decode returns b as UTF-8 with LF line endings and without byte order marks. Bytes that are not text cause a *LineError.
 func Decode(b []byte) (string, error) {
+	if isDecoded(b) {
+		return string(b), nil
+	}
 	return decode(b, func([]byte) bool { return false })
+}
+
+// isDecoded reports whether Decode has nothing to convert or to refuse.
+func isDecoded(b []byte) bool {
+	return bytes.IndexByte(b, '\r') < 0 && !bytes.Contains(b, []byte(byteOrderMark)) && Check(b) == nil
 }
 
 // decode is Decode that asks for each line whether its ending stays as it is.

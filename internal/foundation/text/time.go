@@ -101,3 +101,10 @@ func parseLayouts(s string, loc *time.Location, dates ...string) (time.Time, boo
 	}
 	return time.Time{}, false
 }
+
+// AppendMillis appends a time in UTC, as in 2026-01-31T15:04:05.000Z. The library is much faster without the fraction.
+func AppendMillis(b []byte, t time.Time) []byte {
+	b = t.UTC().AppendFormat(b, time.RFC3339)
+	ms := t.Nanosecond() / int(time.Millisecond)
+	return append(b[:len(b)-len("Z")], '.', byte('0'+ms/100), byte('0'+ms/10%10), byte('0'+ms%10), 'Z')
+}

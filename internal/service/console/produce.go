@@ -94,7 +94,7 @@ func produceRecord(q *request) (any, error) {
 		}
 	}
 
-	source, err := records.NewSource(strings.NewReader(body.Line), records.SourceOptions{Layout: "json", Quotes: true})
+	source, err := records.NewSource(strings.NewReader(body.Line), records.SourceOptions{Layout: "json"})
 	if err != nil {
 		return nil, err
 	}
@@ -196,7 +196,7 @@ func (q *request) write(all ...*kgo.Record) (at position, err error) {
 	defer w.Close()
 	w.FitBatchesTo(q.ctx, topic)
 	for _, r := range all {
-		w.Write(r, func(written *kgo.Record) { at = position{written.Partition, written.Offset} })
+		w.Write(r, func(partition int32, offset int64) { at = position{partition, offset} })
 	}
 	w.Flush()
 	f := w.Failure(topic)
@@ -215,5 +215,5 @@ func (q *request) write(all ...*kgo.Record) (at position, err error) {
 
 // connectWriter returns a client of the user for a records.Writer. The caller must close it.
 func (q *request) connectWriter(ctx context.Context) (*client.Client, error) {
-	return q.client.Config.Connect(ctx, append(records.WriterOptions(), records.FixedPartitioner(), kgo.ProducerLinger(0))...)
+	return q.client.Config.Connect(ctx, records.FixedPartitioner(), kgo.ProducerLinger(0))
 }

@@ -165,8 +165,7 @@ func (s *Service) write(ctx context.Context, session *session, batch []*kgo.Reco
 		return err
 	}
 
-	opts := append(records.WriterOptions(), records.FixedPartitioner(), kgo.AllowAutoTopicCreation())
-	cl, err := session.client.Config.Connect(ctx, opts...)
+	cl, err := session.client.Config.Connect(ctx, records.FixedPartitioner(), kgo.AllowAutoTopicCreation())
 	if err != nil {
 		return err
 	}
@@ -181,19 +180,21 @@ func (s *Service) write(ctx context.Context, session *session, batch []*kgo.Reco
 		}
 	}
 
-	// After the writer has given up, the library may still report records.
-	results := make(chan func(), len(batch))
 	w := records.NewWriter(s.running, cl, nil, nil)
-	defer w.Close()
 	w.FitBatchesTo(ctx, topic)
 	for i, r := range batch {
-		w.Write(r, func(r *kgo.Record) { results <- func() { written(i, r) } })
+		if r.Timestamp.IsZero() { // the response has it
+			r.Timestamp = time.Now().Truncate(time.Millisecond)
+		}
+
+		w.Write(r, func(partition int32, offset int64) {
+			r.Partition, r.Offset = partition, offset
+			written(i, r)
+		})
 	}
 	w.Flush()
+	w.Close()
 
-	for len(results) > 0 {
-		(<-results)()
-	}
 	return writeProblemOf(w, topic)
 }
 
