@@ -115,7 +115,7 @@ func (p *envelopeParser) record() *kgo.Record {
 				r.Timestamp = time.UnixMilli(ms)
 			}
 		case "headers":
-			r.Headers = p.headers()
+			r.Headers = p.headers("key")
 		default:
 			p.Fail(fmt.Errorf("unknown field %.40q; a record has key, value, partition, timestamp and headers", name))
 		}
@@ -132,7 +132,8 @@ func (p *envelopeParser) record() *kgo.Record {
 	return r
 }
 
-func (p *envelopeParser) headers() (headers []kgo.RecordHeader) {
+// headers reads an array of headers, which have their keys in keyField.
+func (p *envelopeParser) headers(keyField string) (headers []kgo.RecordHeader) {
 	if p.skipNull() {
 		return nil
 	}
@@ -141,35 +142,35 @@ func (p *envelopeParser) headers() (headers []kgo.RecordHeader) {
 		if i == maxHeaders {
 			p.Fail(fmt.Errorf("it has more than %d headers", maxHeaders))
 		}
-		headers = append(headers, p.header())
+		headers = append(headers, p.header(keyField))
 	}
 	return headers
 }
 
-func (p *envelopeParser) header() (h kgo.RecordHeader) {
+func (p *envelopeParser) header(keyField string) (h kgo.RecordHeader) {
 	var key []byte
 	for i := 0; p.next(i, '{', "a header"); i++ {
 		switch name := p.Key(); string(name) {
-		case "key":
-			key = p.headerKey()
+		case keyField:
+			key = p.headerKey(name)
 		case "value":
 			h.Value = p.content([]byte("the value of a header"), formatBinary)
 		default:
-			p.Fail(fmt.Errorf("a header has the unknown field %.40q; it has a key, and a value in base64", name))
+			p.Fail(fmt.Errorf("a header has the unknown field %.40q; it has a %s, and a value in base64", name, keyField))
 		}
 	}
 
 	if key == nil {
-		p.Fail(errors.New("a header has no key"))
+		p.Fail(fmt.Errorf("a header has no %s", keyField))
 	}
 	h.Key = string(key)
 	return h
 }
 
 // headerKey reads a string that UTF-8 can hold unchanged, or null.
-func (p *envelopeParser) headerKey() []byte {
+func (p *envelopeParser) headerKey(field []byte) []byte {
 	start := p.Pos
-	key := p.text([]byte("key"))
+	key := p.text(field)
 
 	if err := jsonscan.CheckSurrogates(p.Data[start:p.Pos]); err != nil {
 		p.Fail(fmt.Errorf("the key of a header: %w", err))

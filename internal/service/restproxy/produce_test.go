@@ -261,9 +261,15 @@ func TestV3AnswersEachRecordOfAStreamAtOnce(t *testing.T) {
 	p.expect(route, `{"key":{"type":"BINARY","data":"aw=="},"value":{"type":"JSON","data":{"a": 1}},"partition_id":0,`+
 		`"headers":[{"name":"h","value":"dg=="}],"timestamp":"2024-02-05T19:14:42Z"}`, 200,
 		`"error_code":200`, `"offset":0,"timestamp":"2024-02-05T19:14:42.000Z","key":{"type":"BINARY","size":1}`)
-	p.expect(route, `{"value":{"type":"AVRO","schema":"\"int\"","data":7}} {"value":{"data":8}}`, 200, `"offset":2`,
+	p.expect(route, `{"value":{"type":"AVRO","schema":"\"int\"","data":7}} {"value":{"data":8,"schema_version":-1}}`, 200, `"offset":2`,
 		`"schema_id":1`)
 	p.expect(route, `{"value":{"type":"XML","data":1}}`, 422, "XML")
+	p.expect(route, `{"value":{"type":"JSON","date":1}}`, 422, `unknown field \"date\"`)
+	p.expect(route, `{"value":{"type":"JSON","data":1},"partition_id":-1}`, 422, "partition_id")
+	p.expect(route, `{"value":{"type":"JSON","data":1},"timestamp":"today"}`, 422, "not a timestamp")
+	p.expect(route, `{"value":{"type":"JSON","data":1},"headers":[{"key":"h"}]}`, 422, "it has a name")
+	p.expect(route, `{"key":null,"value":null}`, 422, "neither")
+	p.expect(route, `[1]`, 422, "must be an object")
 	p.expect(route, `{"value":`, 400)
 	p.expect(route, "", 422, "empty")
 	p.expect(route, `{"value":{"type":"STRING","data":"`+strings.Repeat("x", maxBodyBytes)+`"}}`, 413)
@@ -287,6 +293,67 @@ func TestV3AnswersEachRecordOfAStreamAtOnce(t *testing.T) {
 	equal(t, c.values("orders"), `{"a":1}`, "\x00\x00\x00\x00\x01\x0e", "\x00\x00\x00\x00\x01\x10", "first", "second")
 
 	p.stop() // an open stream does not hold it up
+}
+
+func TestV3KeepsTheOrderOfALongStream(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.createTopic("orders", 1)
+	p := c.startProxy().as(typeJSON)
+
+	var clusters struct {
+		Data []struct {
+			ID string `json:"cluster_id"`
+		}
+	}
+	decodeJSON(t, p.expect("GET /v3/clusters", "", 200), &clusters)
+
+	var body bytes.Buffer
+	var want []string
+	for i := range 3 * maxPipelined {
+		value := fmt.Sprint(i)
+		if i > maxPipelined && i < maxPipelined+20 { // more bytes than may wait
+			value += strings.Repeat("x", 800_000)
+		}
+		want = append(want, value)
+		fmt.Fprintf(&body, `{"value":{"data":%q,"type":"STRING"}}`, value)
+	}
+
+	response := p.open("POST /v3/clusters/"+clusters.Data[0].ID+"/topics/orders/records", io.MultiReader(&body))
+	results := json.NewDecoder(response.Body)
+	for i, value := range want {
+		var result struct {
+			Code   int `json:"error_code"`
+			Offset int
+			Value  struct{ Size int }
+		}
+		if err := results.Decode(&result); err != nil || result.Code != 200 || result.Offset != i || result.Value.Size != len(value) {
+			t.Fatalf("record %d has the result %+v, %v", i, result, err)
+		}
+	}
+	equal(t, c.values("orders"), want...)
+}
+
+// What the parser accepts, the standard library reads in the same way.
+func FuzzRecordV3(f *testing.F) {
+	mutate.Add(f, 200, []byte(`{"key":{"type":"BINARY","data":"aw=="},"value":{"schema_id":7,"subject":"s","data":{"a": [1]}},`+
+		`"partition_id":3,"headers":[{"name":"h","value":"dg=="}],"timestamp":"2024-02-05T19:14:42+01:00"}`))
+
+	f.Fuzz(func(t *testing.T, text []byte) {
+		got, err := parseRecordV3(bytes.Clone(text))
+		if err != nil {
+			return
+		}
+
+		var fields, value map[string]json.RawMessage
+		if err := json.Unmarshal(text, &fields); err != nil {
+			t.Fatal(err)
+		}
+		json.Unmarshal(fields["value"], &value)
+		if (got.value == nil) != (value == nil) || value != nil && !bytes.Equal(got.value.data, value["data"]) {
+			t.Fatalf("the value is %+v instead of %s", got.value, fields["value"])
+		}
+	})
 }
 
 func TestTopicsAreDescribedAsConfluentDoes(t *testing.T) {
