@@ -80,8 +80,10 @@ func (r *runner) run(ctx context.Context, s script) error {
 func (r *runner) warn(message string) { r.app.Say("warning: %s", message) }
 
 func (r *runner) runStatement(ctx context.Context, s script, statement syntax.Text) error {
-	// With variables, a statement may not parse here. It is then the backend's.
-	parsed, _, _ := syntax.Parse(statement, syntax.Options{})
+	var parsed syntax.Statement
+	if sqlclient.FirstWord(statement) == "RUN" {
+		parsed, _, _ = syntax.Parse(statement, syntax.Options{}) // with variables, it may not parse here, and is then the backend's
+	}
 	if nested, ok := parsed.(*syntax.RunScript); ok {
 		if s.depth == maxScriptDepth {
 			return nested.Pos.Errorf("scripts run each other %d levels deep; remove the RUN SCRIPT that closes the circle", maxScriptDepth)

@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -15,11 +16,18 @@ import (
 	"github.com/klamm/klamm/serde"
 )
 
+// maxGuessedValue limits the memory that a value gets in advance. What it leaves unused is in no budget.
+const maxGuessedValue = 512
+
 // Writer turns the rows of a source without windows into records. It is not safe for concurrent use.
 type Writer struct {
 	source *plan.Source
 	keys   *KeyCodec
 	values format.Codec
+	// keyColumns and valueColumns are the positions of these parts in a row.
+	keyColumns, valueColumns []int
+	// valueBytes is the size of the last value, which the next one is likely to have too.
+	valueBytes int
 	// isStandard refuses the times that a reader would take for numbers in another unit.
 	isStandard bool
 }
@@ -28,6 +36,8 @@ type Writer struct {
 func NewWriter(s *plan.Source, r format.Registry, current settings.Settings) *Writer {
 	w := &Writer{source: s, isStandard: current.IsStandard()}
 	w.keys, w.values = newWritingCodecs(s, r, current)
+	_, w.keyColumns = s.Part(plan.KeyRole)
+	_, w.valueColumns = s.Part(plan.ValueRole)
 
 	return w
 }
@@ -47,7 +57,7 @@ func (w *Writer) Record(ctx context.Context, row types.Row) (_ *kgo.Record, err 
 	if ms, ok := row[plan.RowTime].(int64); ok {
 		r.Timestamp = time.UnixMilli(ms)
 	}
-	key, value := Key{Values: w.part(row, plan.KeyRole)}, w.part(row, plan.ValueRole)
+	key, value := Key{Values: pick(row, w.keyColumns)}, pick(row, w.valueColumns)
 	if w.source.Kind == syntax.Table && key.hasNull() {
 		return nil, fmt.Errorf("the primary key of %s cannot be NULL; give each of its columns a value", w.source.Noun())
 	}
@@ -61,15 +71,17 @@ func (w *Writer) Record(ctx context.Context, row types.Row) (_ *kgo.Record, err 
 		}
 	}
 	if !w.source.Value.IsNull(value) {
-		if r.Value, err = w.values.Append(ctx, []byte{}, value); err != nil {
+		if r.Value, err = w.values.Append(ctx, make([]byte, 0, min(w.valueBytes, maxGuessedValue)), value); err != nil {
 			return nil, fmt.Errorf("write the value as %s: %w", w.source.Value.Format, err)
 		}
+		w.valueBytes = len(r.Value) + len(r.Value)/8
 	}
 	return r, nil
 }
 
-func (w *Writer) part(row types.Row, role plan.Role) (values types.Row) {
-	_, indexes := w.source.Part(role)
+// pick returns the values at some positions of a row.
+func pick(row types.Row, indexes []int) (values types.Row) {
+	values = slices.Grow(values, len(indexes))
 	for _, i := range indexes {
 		values = append(values, row[i])
 	}

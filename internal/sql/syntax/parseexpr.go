@@ -42,7 +42,16 @@ func (p *parser) expr() Expr {
 
 func (p *parser) exprOrStar() Expr {
 	defer p.nested()()
+	if p.hasLoneLiteral() {
+		return p.primary()
+	}
 	return p.chain(func() Expr { return p.chain(p.negation, "AND") }, "OR")
+}
+
+// hasLoneLiteral reports whether a text or a number follows that no operator can follow. A long INSERT consists of these.
+func (p *parser) hasLoneLiteral() bool {
+	kind, after := p.peek().kind, p.ahead(1).upper
+	return (kind == stringToken || kind == numberToken) && (after == "," || after == ")")
 }
 
 // chain reads operands with operators of one precedence between them.

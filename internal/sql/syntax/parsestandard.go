@@ -206,7 +206,7 @@ func (p *parser) escapedText() Expr {
 }
 
 func (p *parser) hasTypedLiteral() bool {
-	if word := p.peek().upper; kindOf(word) == "" && standardType(word).Kind == "" {
+	if word := p.peek().upper; p.peek().kind != wordToken || kindOf(word) == "" && standardType(word).Kind == "" {
 		return false
 	}
 

@@ -11,12 +11,14 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/data/jsonscan"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/sql/check"
 	"github.com/klamm/klamm/internal/sql/engine"
@@ -32,6 +34,8 @@ const (
 	// maxBatchBytes as records.
 	insertBufferBytes = 256 << 10
 	maxBatchBytes     = 4 << 20
+	// maxRowDepth limits the nesting of a row's JSON.
+	maxRowDepth = 10_000
 )
 
 // inserts serves /inserts-stream. It acknowledges rows in order, and ends at the first one that it cannot write.
@@ -208,8 +212,10 @@ func (i *insertion) write() error {
 			return fmt.Errorf("%w; some of the %d rows from this one on may have been written", err, len(batch))
 		}
 	}
+	var line []byte
 	for range batch {
-		if err := i.out.add(fmt.Appendf(nil, `{"status":"ok","seq":%d}`, i.acknowledged)); err != nil {
+		line = strconv.AppendInt(append(line[:0], `{"status":"ok","seq":`...), int64(i.acknowledged), 10)
+		if err := i.out.add(append(line, '}')); err != nil {
 			return err
 		}
 		i.acknowledged++
@@ -224,10 +230,16 @@ type rowReader struct {
 	codecs map[int]format.Codec // by the index of each column that can be written
 
 	expansion format.Expansion
+
+	columns map[string]int // by the names that rows have used
+	fields  []field        // of the current row
 }
 
+// field is a member of a row's object.
+type field struct{ name, value []byte }
+
 func newRowReader(inserter *engine.Inserter) *rowReader {
-	r := &rowReader{Inserter: inserter, scope: inserter.Target.Scope(""), codecs: map[int]format.Codec{}}
+	r := &rowReader{Inserter: inserter, scope: inserter.Target.Scope(""), codecs: map[int]format.Codec{}, columns: map[string]int{}}
 	_, keys := inserter.Target.Part(plan.KeyRole)
 	_, values := inserter.Target.Part(plan.ValueRole)
 	var columns []types.Field
@@ -242,21 +254,47 @@ func newRowReader(inserter *engine.Inserter) *rowReader {
 }
 
 func (r *rowReader) row(ctx context.Context, line []byte) (types.Row, error) {
-	var fields map[string]json.RawMessage
-	if err := json.Unmarshal(line, &fields); err != nil || fields == nil {
+	r.fields = r.fields[:0]
+
+	s := jsonscan.Scanner{Data: line, MaxDepth: maxRowDepth}
+	isObject := s.Peek() == '{'
+	for i := 0; isObject && s.More(i, '}'); i++ {
+		r.fields = append(r.fields, field{name: s.Key(), value: s.Skip()})
+	}
+	if !isObject || s.End() != nil {
 		return nil, errors.New("the line is not a JSON object; send one on each line")
 	}
+
 	row := make(types.Row, len(r.scope))
-	for name, value := range fields {
-		found := nameOf(name).Find(len(r.scope), func(i int) string { return r.scope[i].Name })
-		if len(found) != 1 || r.codecs[found[0]] == nil {
-			return nil, fmt.Errorf("%s has no column %s that can be written; DESCRIBE lists its columns", r.Target.Noun(), syntax.Shorten(name))
+	for _, f := range r.fields {
+		column, err := r.column(f.name)
+		if err != nil {
+			return nil, err
 		}
-		if err := r.decode(ctx, found[0], value, row); err != nil {
-			return nil, fmt.Errorf("the column %s cannot hold its value: %w", r.scope[found[0]].Field, err)
+
+		row[column] = nil // the last of two fields counts
+		if err := r.decode(ctx, column, f.value, row); err != nil {
+			return nil, fmt.Errorf("the column %s cannot hold its value: %w", r.scope[column].Field, err)
 		}
 	}
 	return row, nil
+}
+
+// column returns the index of the column that a field is for.
+func (r *rowReader) column(name []byte) (int, error) {
+	if column, ok := r.columns[string(name)]; ok {
+		return column, nil
+	}
+
+	found := nameOf(string(name)).Find(len(r.scope), func(i int) string { return r.scope[i].Name })
+	if len(found) != 1 || r.codecs[found[0]] == nil {
+		return 0, fmt.Errorf("%s has no column %s that can be written; DESCRIBE lists its columns", r.Target.Noun(), syntax.Shorten(string(name)))
+	}
+
+	if len(r.columns) < 2*len(r.scope) { // a name has any number of spellings
+		r.columns[string(name)] = found[0]
+	}
+	return found[0], nil
 }
 
 func (r *rowReader) decode(ctx context.Context, column int, value json.RawMessage, row types.Row) (err error) {
