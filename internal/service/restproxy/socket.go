@@ -19,13 +19,18 @@ import (
 	"github.com/klamm/klamm/internal/protocol/queue"
 )
 
-// pingInterval is how often a WebSocket checks that its client is still there.
-const pingInterval = 20 * time.Second
+const (
+	// pingInterval is how often a WebSocket checks that its client is still there.
+	pingInterval = 20 * time.Second
+	// maxFrameHeader is the most that a server's frame adds to a message.
+	maxFrameHeader = 10
+)
 
 // socket is a WebSocket for one topic. It carries out the client's messages in order, while a pump sends records.
 type socket struct {
 	request *request
 	conn    *websocket.Conn
+	out     *corkedConn // below conn
 	format  format
 	pump    *pump // nil if the client only produces
 	queued  [][]byte
@@ -68,11 +73,12 @@ func serveSocket(q *request) (any, error) {
 
 	// A page cannot read the response to a failed handshake, so it gets the problem as a message.
 	options := &websocket.AcceptOptions{InsecureSkipVerify: true} // admitOrigin has checked the origin
-	conn, refused := websocket.Accept(q.w, q.Request, options)
+	response := &corkedWriter{ResponseWriter: q.w}
+	conn, refused := websocket.Accept(response, q.Request, options)
 	if refused != nil {
 		return answered{}, nil
 	}
-	s.conn = conn
+	s.conn, s.out = conn, &response.out
 	s.conn.SetReadLimit(-1) // read has a limit with a better message
 
 	if err != nil {
@@ -297,12 +303,20 @@ func (s *socket) flush(context.Context) error {
 	queued := s.queued
 	s.queued = nil
 
+	size := 0
 	for _, message := range queued {
-		if err := s.write(message); err != nil {
-			return err
-		}
+		size += maxFrameHeader + len(message)
 	}
-	return nil
+
+	// These writes go to memory, and together has the time limit.
+	return s.out.together(size, func() error {
+		for _, message := range queued {
+			if err := s.conn.Write(context.Background(), websocket.MessageText, message); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // write is safe for concurrent use.
