@@ -3,10 +3,10 @@ package bulk
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -171,40 +171,29 @@ func (s *scan) ofOffsets(ctx context.Context, by string) ([]tally, error) {
 
 // ofRecords reads and counts the records.
 func (s *scan) ofRecords(ctx context.Context, by string) ([]tally, error) {
-	type id struct {
-		topic     int // its position on the command line
-		partition int32
-		hour      int64
-		key       string
-		null      bool
-	}
-	numbers := map[string]int{}
+	numbers := map[string]uint32{} // their positions on the command line
 	for i, t := range s.topics {
-		numbers[t] = i
+		numbers[t] = uint32(i)
 	}
-	rows := map[id]*tally{}
+
+	// An id is the topic's number, and then what the row counts. Rows are sorted by these bytes.
+	rows := map[string]*tally{}
+	var id []byte
 	add := func(r *kgo.Record, n int64) {
-		at := id{topic: numbers[r.Topic]}
-		switch by {
-		case "partition":
-			at.partition = r.Partition
-		case "hour":
-			at.hour = r.Timestamp.Unix() / 3600
-		case "key":
-			at.key, at.null = string(r.Key), r.Key == nil
+		id = binary.BigEndian.AppendUint32(id[:0], numbers[r.Topic])
+		switch {
+		case by == "partition":
+			id = binary.BigEndian.AppendUint32(id, uint32(r.Partition))
+		case by == "hour":
+			id = binary.BigEndian.AppendUint64(id, uint64(r.Timestamp.Unix()/3600)^1<<63) // negative ones first
+		case by == "key" && r.Key != nil:
+			id = append(append(id, 0), r.Key...)
 		}
-		t := rows[at]
+
+		t := rows[string(id)]
 		if t == nil {
-			t = &tally{Topic: r.Topic, Bytes: new(int64)}
-			switch by {
-			case "partition":
-				t.Partition = &at.partition
-			case "hour":
-				t.Hour = r.Timestamp.UTC().Format("2006-01-02T15:00Z")
-			case "key":
-				t.Key, t.KeyBase64 = records.TextOrBase64(r.Key)
-			}
-			rows[at] = t
+			t = newTally(r, by)
+			rows[string(id)] = t
 		}
 		t.Records += n
 		*t.Bytes += int64(len(r.Key) + len(r.Value))
@@ -214,12 +203,21 @@ func (s *scan) ofRecords(ctx context.Context, by string) ([]tally, error) {
 			add(&kgo.Record{Topic: span.Topic, Partition: span.Partition}, 0)
 		}
 	}
+
 	err := s.run(ctx, func(r *kgo.Record) error { add(r, 1); return nil })
-	var sorted []tally
-	for _, at := range slices.SortedStableFunc(maps.Keys(rows), func(x, y id) int {
-		return cmp.Or(x.topic-y.topic, cmp.Compare(x.partition, y.partition), cmp.Compare(x.hour, y.hour), strings.Compare(x.key, y.key))
-	}) {
-		sorted = append(sorted, *rows[at])
+	return client.Map(slices.Sorted(maps.Keys(rows)), func(id string) tally { return *rows[id] }), err
+}
+
+// newTally returns the empty row in which a record counts.
+func newTally(r *kgo.Record, by string) *tally {
+	t := &tally{Topic: r.Topic, Bytes: new(int64)}
+	switch by {
+	case "partition":
+		t.Partition = new(r.Partition)
+	case "hour":
+		t.Hour = r.Timestamp.UTC().Format("2006-01-02T15:00Z")
+	case "key":
+		t.Key, t.KeyBase64 = records.TextOrBase64(r.Key)
 	}
-	return sorted, err
+	return t
 }

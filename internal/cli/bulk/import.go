@@ -29,6 +29,9 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 )
 
+// progressStep is how many records the preview reads between two updates of its progress line.
+const progressStep = 1024
+
 // importCommand returns klamm topic import.
 func importCommand(a *app.App) *cobra.Command {
 	c := &cobra.Command{
@@ -270,12 +273,27 @@ func (i *importing) preview(ctx context.Context, r io.ReadSeeker, where string, 
 	if err != nil {
 		return failure.Input(err, "could not read %s", where)
 	}
+
+	// The other imports need to see the records in their order.
+	if !i.keepOffsets && i.begun.Records == 0 && i.topic != registryTopic {
+		bar := i.app.Progress("checked", 0)
+		in := i.readSections(ctx, r, from, bar.Add)
+		bar.Done()
+
+		if _, err := r.Seek(from, io.SeekStart); err != nil {
+			return failure.Input(err, "could not read %s again", where)
+		}
+		if in != nil {
+			i.sameStart = true
+			return i.describeInput(in)
+		}
+	}
+
 	in, err := i.newInput(r, nil)
 	if err != nil {
 		return failure.Input(err, "%s is not an export", where)
 	}
 
-	const progressStep = 1024 // records
 	bar := i.app.Progress("checked", 0)
 	for err == nil && ctx.Err() == nil {
 		if in.records == i.begun.Records {

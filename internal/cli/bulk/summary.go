@@ -57,14 +57,17 @@ func (s *summary) add(r *records.JSONRecord) {
 	part.size += recordOverhead + size
 	s.place(r, part)
 
-	if !r.HasTime || r.Timestamp.UnixMilli() < 0 {
-		return
+	if r.HasTime && r.Timestamp.UnixMilli() >= 0 {
+		s.noteTime(r.Timestamp)
 	}
-	if s.oldest.IsZero() || r.Timestamp.Before(s.oldest) {
-		s.oldest = r.Timestamp
+}
+
+func (s *summary) noteTime(t time.Time) {
+	if s.oldest.IsZero() || t.Before(s.oldest) {
+		s.oldest = t
 	}
-	if r.Timestamp.After(s.newest) {
-		s.newest = r.Timestamp
+	if t.After(s.newest) {
+		s.newest = t
 	}
 }
 
@@ -99,6 +102,29 @@ func (s *summary) place(r *records.JSONRecord, part *partSummary) {
 			s.records, r.Offset, r.Partition, part.end-1)
 	}
 	part.end = r.Offset + 1
+}
+
+// merge adds the records that follow. Afterwards, misplaced does not tell whether all can keep their offsets.
+func (s *summary) merge(next *summary) {
+	s.records += next.records
+	s.checksum += next.checksum
+	s.bytes += next.bytes
+	s.largest = max(s.largest, next.largest)
+	s.keyless = s.keyless || next.keyless
+	if !next.oldest.IsZero() {
+		s.noteTime(next.oldest)
+		s.noteTime(next.newest)
+	}
+
+	for p, part := range next.parts {
+		if before := s.parts[p]; before != nil {
+			part.count += before.count
+			part.size += before.size
+			part.first = before.first
+		}
+		s.parts[p] = part
+	}
+	s.lastPart = nil
 }
 
 // offsets returns the offsets of each partition's first record, and after its last.
