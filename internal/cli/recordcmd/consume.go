@@ -297,7 +297,16 @@ func (o *consuming) alone(ctx context.Context, c *cobra.Command, topics []string
 	if o.span.To == nil {
 		opts.Grow = func(ctx context.Context) ([]records.Span, error) { return o.grown(ctx, cl, named, match) }
 	}
-	return records.Scan(ctx, cl, records.Query{Topics: topics, Partitions: o.Partitions, Range: o.span, ReadOptions: opts}, sink.Print)
+
+	query := records.Query{Topics: topics, Partitions: o.Partitions, Range: o.span, ReadOptions: opts}
+	if sink.decoding == nil {
+		return records.Scan(ctx, cl, query, sink.Print)
+	}
+
+	round := decodingRound{sink: sink}
+	query.Idle = round.flush
+	err = records.Scan(ctx, cl, query, round.add)
+	return cmp.Or(round.print(), err) // the records that wait came before the error
 }
 
 // grown returns all current partitions, each from its start.

@@ -136,15 +136,20 @@ func (d *Decoding) convert(r *kgo.Record, count bool) (records.Decoded, error) {
 		return records.Decoded{}, err
 	}
 	decoded, err := d.decode(r)
+	return decoded, d.report(err, count)
+}
+
+// report takes an error of decode, or nil, and returns it if it is the registry's.
+func (d *Decoding) report(err error, count bool) error {
 	if err == nil {
-		return decoded, nil
+		return nil
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	invalid, ok := errors.AsType[*subjects.RecordError](err)
 	if !ok {
 		d.fatal = err
-		return decoded, err
+		return err
 	}
 	if count {
 		if d.undecoded++; d.first == nil {
@@ -154,7 +159,7 @@ func (d *Decoding) convert(r *kgo.Record, count bool) (records.Decoded, error) {
 			d.app.Say("not decoded: %s", invalid)
 		}
 	}
-	return decoded, nil
+	return nil
 }
 
 // Filter returns a filter that applies m to decoded records. After an error of the registry it selects every record, so that

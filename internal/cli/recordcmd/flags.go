@@ -157,12 +157,27 @@ func NewSink(a *app.App, form *records.Form) *Sink {
 }
 
 // Print prints one record. It can stay in the buffer until Flush.
-func (s *Sink) Print(r *kgo.Record) error {
+func (s *Sink) Print(r *kgo.Record) (err error) {
+	s.current = records.Decoded{Record: *r}
+	if d := s.decoding; d != nil && d.keepsBytes {
+		err = d.Err()
+	} else if d != nil {
+		s.current, err = d.convert(r, !d.filtered)
+	}
+	if err != nil {
+		return err
+	}
+
+	return s.printDecoded(r, &s.current)
+}
+
+// printDecoded prints what has become of a record.
+func (s *Sink) printDecoded(r *kgo.Record, decoded *records.Decoded) (err error) {
 	s.line = s.line[:0]
 	if s.prefix != nil {
 		s.line = s.prefix(s.line, r)
 	}
-	if err := s.format(r); err != nil {
+	if s.line, err = s.form.Format(s.line, decoded); err != nil {
 		return err
 	}
 	if s.hint != nil && subjects.LooksEncoded(r) {
@@ -175,22 +190,6 @@ func (s *Sink) Print(r *kgo.Record) error {
 	s.Records++
 	s.Bytes += int64(len(r.Key) + len(r.Value))
 	return nil
-}
-
-// format appends a record to the line.
-func (s *Sink) format(r *kgo.Record) (err error) {
-	s.current = records.Decoded{Record: *r}
-	if d := s.decoding; d != nil && d.keepsBytes {
-		err = d.Err()
-	} else if d != nil {
-		s.current, err = d.convert(r, !d.filtered)
-	}
-	if err != nil {
-		return err
-	}
-
-	s.line, err = s.form.Format(s.line, &s.current)
-	return err
 }
 
 // Flush writes the buffer.

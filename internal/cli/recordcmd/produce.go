@@ -373,7 +373,7 @@ func (p *producing) readAll(ctx context.Context, write func(*kgo.Record) error) 
 }
 
 // eachOf is each for one file.
-func (p *producing) eachOf(ctx context.Context, name string, write func(*kgo.Record) error) error {
+func (p *producing) eachOf(ctx context.Context, name string, write func(*kgo.Record) error) (err error) {
 	in, where := p.app.In, "standard input"
 	if name != "-" {
 		f, err := os.Open(name)
@@ -392,7 +392,8 @@ func (p *producing) eachOf(ctx context.Context, name string, write func(*kgo.Rec
 	options := records.SourceOptions{
 		Layout: p.layout, Table: p.table.ReadOptions, Arrays: true, Binary: p.binary, Note: note,
 	}
-	src, err := records.NewSource(Interruptible(ctx, in), options)
+	in = Interruptible(ctx, in)
+	src, err := records.NewSource(in, options)
 	if err != nil {
 		return err
 	}
@@ -401,6 +402,11 @@ func (p *producing) eachOf(ctx context.Context, name string, write func(*kgo.Rec
 	hasJSONLines := p.layout == `%v\n` && (encodes || isJSONLines(name) && !p.binary)
 	checker := lineChecker{note: note}
 	defer checker.finish()
+
+	// With a topic, the encoders have their schemas, and so may be shared.
+	_, isFile := in.(regularFile)
+	round := encodingRound{producing: p, where: where, write: write, waits: isFile && p.topic != "" && p.perSec == 0}
+	defer func() { err = cmp.Or(round.flush(ctx), err) }() // the records that wait came before the error
 
 	for err == nil {
 		var read *records.JSONRecord
@@ -421,12 +427,11 @@ func (p *producing) eachOf(ctx context.Context, name string, write func(*kgo.Rec
 		if r, err = p.prepare(read); err != nil {
 			return err
 		}
-		for _, encoder := range p.encoders {
-			if err := encoder.Encode(ctx, read); err != nil {
-				return encodeFailure(err, where+", "+src.Position())
-			}
+		if encodes {
+			err = round.add(ctx, read, src.Position())
+		} else {
+			err = write(r)
 		}
-		err = write(r)
 	}
 	return err
 }

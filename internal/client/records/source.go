@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -137,9 +138,9 @@ func (s *Source) Close() {
 // Position names the place of the record that Next returned last: its line, or its number if records are not lines.
 func (s *Source) Position() string {
 	if s.line != nil {
-		return fmt.Sprintf("line %d", s.line())
+		return "line " + strconv.Itoa(s.line())
 	}
-	return fmt.Sprintf("record %d", s.read)
+	return "record " + strconv.FormatInt(s.read, 10)
 }
 
 // nextJSON parses the next line that is not blank.

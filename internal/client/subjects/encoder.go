@@ -30,7 +30,8 @@ type Choice struct {
 	TargetOf func(ctx context.Context, topic string) string
 }
 
-// Encoder converts the keys or the values of records from JSON to Confluent's wire format. Only one goroutine may use it.
+// Encoder converts the keys or the values of records from JSON to Confluent's wire format. Several goroutines may use it only
+// for topics that it has prepared.
 type Encoder struct {
 	registry *Registry
 	part     schema.Part
