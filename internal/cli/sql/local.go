@@ -1,8 +1,8 @@
 package sql
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"log/slog"
 	"strings"
 	"sync"
@@ -95,7 +95,7 @@ func (l *local) hasServer(ctx context.Context) bool {
 	return false
 }
 
-// deliver passes a result of the engine on.
+// deliver passes a result of the engine on. The receiver must not keep the cells of a row.
 func deliver(ctx context.Context, result engine.Result, to sqlclient.Receiver) error {
 	switch result := result.(type) {
 	case *engine.Status:
@@ -110,8 +110,9 @@ func deliver(ctx context.Context, result engine.Result, to sqlclient.Receiver) e
 		if !to.Begin(sqlclient.ColumnsOf(columns), false) {
 			return nil
 		}
+		encoder := rowEncoder{columns: columns}
 		for _, values := range rows {
-			if err := to.Row(sqlclient.Row{Cells: cellsOf(values, columns)}); err != nil {
+			if err := to.Row(sqlclient.Row{Cells: encoder.cellsOf(values)}); err != nil {
 				return err
 			}
 		}
@@ -139,8 +140,15 @@ func runQuery(ctx context.Context, q *engine.Query, to sqlclient.Receiver) error
 		}
 	}
 	defer reportFaults()
+	encoder := rowEncoder{columns: columns}
+	if q.Plan.Mode != plan.Push {
+		rows := newPipe(func(row types.Row) error { return to.Row(sqlclient.Row{Cells: encoder.cellsOf(row)}) })
+		_, err := q.Run(ctx, func(c exec.Change) error { return rows.add(c.Row) }, nil)
+		return cmp.Or(rows.close(), err)
+	}
+
 	_, err := q.Run(ctx, func(c exec.Change) error {
-		return to.Row(sqlclient.Row{Cells: cellsOf(c.Row, columns), Deleted: c.Deleted})
+		return to.Row(sqlclient.Row{Cells: encoder.cellsOf(c.Row), Deleted: c.Deleted})
 	}, func() error {
 		if time.Since(reportedAt) > faultInterval {
 			reportFaults()
@@ -148,12 +156,4 @@ func runQuery(ctx context.Context, q *engine.Query, to sqlclient.Receiver) error
 		return to.Flush()
 	})
 	return err
-}
-
-func cellsOf(values types.Row, columns []types.Field) []json.RawMessage {
-	cells := make([]json.RawMessage, len(columns))
-	for i := range columns {
-		cells[i] = types.TimesAsText.Append(nil, values[i], &columns[i].Type)
-	}
-	return cells
 }

@@ -1,16 +1,13 @@
 package sql
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
-	"unicode/utf8"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/foundation/text"
 	"github.com/klamm/klamm/internal/service/sqlclient"
-	"github.com/klamm/klamm/internal/sql/types"
 )
 
 // A printer holds this many rows, or bytes of them, to align the columns of a table.
@@ -29,8 +26,12 @@ type printer struct {
 	live     bool
 	warnings []string // which wait for the end of the rows
 
-	batch   []sqlclient.Row
-	size    int
+	// batch has the cells of the rows that wait, and deleted an entry for each of these rows.
+	batch   cells
+	deleted []bool
+	shown   cells  // the batch as the cells of a table
+	out     []byte // a buffer
+
 	started bool  // the beginning of the output is written
 	widths  []int // of a table's columns so far
 }
@@ -66,18 +67,19 @@ func (p *printer) Line(line string) error {
 }
 
 func (p *printer) Row(r sqlclient.Row) error {
-	p.batch = append(p.batch, r)
 	for _, cell := range r.Cells {
-		p.size += len(cell)
+		p.batch.add(cell)
 	}
-	if len(p.batch) < batchRows && p.size < batchBytes {
+	p.deleted = append(p.deleted, r.Deleted)
+
+	if len(p.deleted) < batchRows && len(p.batch.data) < batchBytes {
 		return nil
 	}
 	return p.Flush()
 }
 
 func (p *printer) Flush() error {
-	if len(p.batch) == 0 {
+	if len(p.deleted) == 0 {
 		return nil
 	}
 	return p.writeBatch()
@@ -95,14 +97,10 @@ func (p *printer) end(complete bool) (err error) {
 		return nil
 	case !complete:
 		return p.Flush()
-	case !p.started && len(p.batch) == 0 && (form == "json" || form == "yaml"):
+	case !p.started && len(p.deleted) == 0 && (form == "json" || form == "yaml"):
 		_, err = io.WriteString(p.app.Out, "[]\n")
 	case !p.started && p.form.Human():
-		table := app.NewTable(p.app.Out)
-		for _, cells := range p.lines(tableCell) {
-			table.Row(cells...)
-		}
-		err = table.Flush()
+		err = p.writeShortTable()
 	default:
 		if err = p.writeBatch(); err == nil && form == "json" {
 			_, err = io.WriteString(p.app.Out, "\n]\n")
@@ -111,136 +109,55 @@ func (p *printer) end(complete bool) (err error) {
 	return err
 }
 
-func (p *printer) writeBatch() error {
-	defer func() { p.batch, p.size, p.started = p.batch[:0], 0, true }()
-	var out bytes.Buffer
+func (p *printer) cell(row, column int) []byte { return p.batch.at(row*len(p.columns) + column) }
+
+func (p *printer) writeBatch() (err error) {
+	defer func() {
+		p.batch.reset()
+		p.deleted, p.started = p.deleted[:0], true
+	}()
+
+	out := p.out[:0]
 	switch p.form.String() {
 	case "table", "wide":
-		p.align(&out)
+		out = p.appendTable(out)
 	case "csv":
-		for _, cells := range p.lines(func(cell json.RawMessage, _ bool) string { return sqlclient.Plain(cell) }) {
-			for i := range cells {
-				cells[i] = text.EscapeFormula(cells[i])
-			}
-			out.WriteString(text.FormatRow(cells...))
-		}
+		out = p.appendCSV(out)
 	case "name":
-		for _, r := range p.batch {
-			out.WriteString(text.Visible(sqlclient.Plain(r.Cells[0])) + "\n")
+		for row := range p.deleted {
+			out = append(appendVisible(out, plain(p.cell(row, 0))), '\n')
 		}
 	case "jsonl":
-		for _, object := range p.objects() {
-			out.Write(append(text.VisibleJSON(object), '\n'))
+		keys := p.keys()
+		for row := range p.deleted {
+			start := len(out)
+			out = p.appendObject(out, keys, row)
+			out = append(append(out[:start], text.VisibleJSON(out[start:])...), '\n')
 		}
 	case "json":
-		for i, object := range p.objects() {
-			if i == 0 && !p.started {
-				out.WriteString("[\n  ")
-			} else {
-				out.WriteString(",\n  ")
-			}
-			if err := json.Indent(&out, text.VisibleJSON(object), "  ", "  "); err != nil {
-				return err
-			}
+		if out, err = p.appendIndented(out); err != nil {
+			return err
 		}
-	default: // lists of YAML add up to one
-		if len(p.batch) == 0 {
-			return nil
-		}
-		return app.PrintList(p.app, p.form, app.List[json.RawMessage]{Items: p.objects()})
+	default:
+		return p.printList()
 	}
-	_, err := out.WriteTo(p.app.Out)
+
+	if p.out = out; len(out) > 0 {
+		_, err = p.app.Out.Write(out)
+	}
 	return err
 }
 
-// align writes the batch as a part of a table, whose columns only ever get wider.
-func (p *printer) align(out *bytes.Buffer) {
-	if p.widths == nil {
-		p.widths = make([]int, len(p.columns))
+// printList writes the batch as a list. Lists of YAML add up to one.
+func (p *printer) printList() error {
+	if len(p.deleted) == 0 {
+		return nil
 	}
-	lines := p.lines(tableCell)
-	for _, cells := range lines {
-		for i := range cells {
-			cells[i] = text.Visible(cells[i])
-			p.widths[i] = max(p.widths[i], min(utf8.RuneCountInString(cells[i]), maxPadding))
-		}
-	}
-	for _, cells := range lines {
-		last := len(cells) - 1
-		for i, cell := range cells[:last] {
-			fmt.Fprintf(out, "%-*s  ", p.widths[i], cell)
-		}
-		out.WriteString(cells[last] + "\n")
-	}
-}
 
-// lines returns the batch as text, after the names of the columns if it is the first.
-func (p *printer) lines(show func(cell json.RawMessage, deleted bool) string) (lines [][]string) {
-	if !p.started {
-		names := make([]string, len(p.columns))
-		for i, c := range p.columns {
-			names[i] = c.Name
-		}
-		lines = append(lines, names)
-	}
-	for _, r := range p.batch {
-		cells := make([]string, len(r.Cells))
-		for i, cell := range r.Cells {
-			cells[i] = show(cell, r.Deleted)
-		}
-		lines = append(lines, cells)
-	}
-	return lines
-}
-
-// objects returns the batch as JSON objects.
-func (p *printer) objects() []json.RawMessage {
-	objects, name := make([]json.RawMessage, len(p.batch)), types.Of(types.KindString)
 	keys := p.keys()
-	for n, r := range p.batch {
-		object := []byte{'{'}
-		for i, cell := range r.Cells {
-			if i > 0 {
-				object = append(object, ',')
-			}
-			object = types.TimesAsText.Append(object, keys[i], &name)
-			object = append(append(object, ':'), cell...)
-		}
-		if r.Deleted {
-			object = append(object, `,"@tombstone":true`...)
-		}
-		objects[n] = append(object, '}')
+	objects := make([]json.RawMessage, len(p.deleted))
+	for row := range objects {
+		objects[row] = p.appendObject(nil, keys, row)
 	}
-	return objects
-}
-
-// keys returns the names of the columns. One that repeats gets a number, because readers of JSON would drop a member.
-func (p *printer) keys() []string {
-	taken := map[string]bool{}
-	for _, c := range p.columns {
-		taken[c.Name] = true
-	}
-
-	keys := make([]string, len(p.columns))
-	uses := map[string]int{}
-	for i, c := range p.columns {
-		keys[i] = c.Name
-		uses[c.Name]++
-		for n := uses[c.Name]; n > 1 && taken[keys[i]]; n++ {
-			keys[i] = fmt.Sprint(c.Name, "_", n)
-		}
-		taken[keys[i]] = true
-	}
-
-	return keys
-}
-
-func tableCell(cell json.RawMessage, deleted bool) string {
-	switch {
-	case string(cell) != "null":
-		return sqlclient.Plain(cell)
-	case deleted:
-		return "<TOMBSTONE>"
-	}
-	return "NULL"
+	return app.PrintList(p.app, p.form, app.List[json.RawMessage]{Items: objects})
 }
