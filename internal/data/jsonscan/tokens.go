@@ -11,6 +11,10 @@ import (
 
 // Unquote returns the content of a string that Scanner.Quoted has returned. It replaces invalid UTF-8.
 func Unquote(quoted []byte) string {
+	if content, end := AppendUnescaped(nil, quoted, 1); end == len(quoted) && utf8.Valid(content) {
+		return string(content)
+	}
+
 	var text string
 	_ = json.Unmarshal(quoted, &text) // the scanner has checked the escapes
 	return text

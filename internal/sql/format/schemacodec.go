@@ -16,6 +16,9 @@ import (
 // maxCachedSchemas is how many schemas of its records a codec remembers.
 const maxCachedSchemas = 1000
 
+// idBytes is the length of the magic byte and the id of a schema.
+const idBytes = 5
+
 // schemaCodec has the formats with a schema. Avro and Protobuf go through Connect's values, as they do in ksqlDB.
 type schemaCodec struct {
 	Options
@@ -23,9 +26,9 @@ type schemaCodec struct {
 
 	writer  *schemaWriter
 	readers map[schema.Header]*convert.Payloads
-	// lastReader is that of lastHeader, or nil.
+	// lastReader is nil, or the one for the last record that has begun with the id of its schema, which is lastPrefix.
 	lastReader *convert.Payloads
-	lastHeader schema.Header
+	lastPrefix [idBytes]byte
 	fields     fieldMatcher
 	// columns says where the used ones are in the records of the schema columnsOf.
 	columns   []splitColumn
@@ -244,15 +247,19 @@ func (c *schemaCodec) reader(ctx context.Context, header, data []byte) (_ *conve
 		c.buffer = append(append(c.buffer[:0], 0), data...)
 		return c.writer.payloads, c.buffer, nil
 	}
+	if c.lastReader != nil && header == nil && len(data) >= idBytes && [idBytes]byte(data) == c.lastPrefix {
+		return c.lastReader, data[idBytes:], nil
+	}
+
 	h, payload, err := schema.Split(header, data)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w; declare the format in which the topic was written", malformedError{err})
 	}
-	if c.lastReader == nil || h != c.lastHeader {
-		c.lastReader, c.lastHeader = c.readers[h], h
-	}
-	if c.lastReader != nil {
-		return c.lastReader, payload, nil
+	if c.readers[h] != nil {
+		if header == nil && h.Magic == schema.MagicID {
+			c.lastReader, c.lastPrefix = c.readers[h], [idBytes]byte(data)
+		}
+		return c.readers[h], payload, nil
 	}
 	if c.Registry == nil {
 		return nil, nil, ErrNoRegistry

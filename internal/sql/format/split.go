@@ -109,6 +109,9 @@ func (c *splitColumn) plainValue(f *schema.SplitField) any {
 		return c.reader.doubles.Box(math.Float64frombits(uint64(f.Number)))
 	}
 
+	if v := c.reader.cache.known(f.Text); v != nil {
+		return v
+	}
 	if len(f.Text) <= longestCached && bytes.IndexByte(f.Text, 0) >= 0 { // the cache cannot hold it
 		return types.BoxString(f.Text)
 	}

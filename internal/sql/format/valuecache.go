@@ -1,6 +1,9 @@
 package format
 
-import "math/bits"
+import (
+	"encoding/binary"
+	"math/bits"
+)
 
 const (
 	// longestCached is the most bytes that a valueCache takes as a text.
@@ -63,6 +66,24 @@ func (c *valueCache) find(data []byte, start, end int) *cachedValue {
 		c.resize()
 	}
 	return entry
+}
+
+// known is a shortcut for find that returns the value of a short text, or nil. The text may have any bytes.
+func (c *valueCache) known(text []byte) any {
+	if len(text) >= headBytes || cap(text) < headBytes {
+		return nil
+	}
+
+	words, mask := text[:headBytes], &headMasks[len(text)]
+	h := head{binary.LittleEndian.Uint64(words) & mask.low, binary.LittleEndian.Uint64(words[8:]) & mask.high}
+
+	entry := c.entryFor(h)
+	if entry.head != h || len(entry.text) != len(text) || entry.value == nil {
+		return nil
+	}
+
+	c.lookups++
+	return entry.value
 }
 
 // entryFor returns the place of a text. Texts that collide only miss the cache, so the hash needs no seed.

@@ -66,11 +66,35 @@ func momentsInPlace(result func(*sums) any) *Aggregator {
 
 // meanOf is moments for AVG, which needs no products in place.
 func meanOf(c *Call) (*Aggregator, error) {
-	add := func(s *sums, args []any) { s.n, s.x = s.n+1, s.x+args[0].(float64) }
-	merge := func(a, b *sums) { a.n, a.x = a.n+b.n, a.x+b.x }
-
 	a, err := moments(1, mean)(c)
-	a.InPlace = inPlace(add, merge, mean)
+	a.InPlace = doubleSumInPlace(mean)
 	a.Exact = exactMoments(sumX, mean)
 	return a, err
+}
+
+// doubleSumInPlace is for a result that needs only the count and the sum of some doubles.
+func doubleSumInPlace(result func(*sums) any) *Aggregator {
+	type total struct{ n, x float64 }
+
+	var read sums // as the argument of a function value, a local one would be allocated for each result
+	a := inPlace(nil, func(a, b *total) { a.n, a.x = a.n+b.n, a.x+b.x }, func(t *total) any {
+		read.n, read.x = t.n, t.x
+		return result(&read)
+	})
+
+	// This is the most frequent step of all aggregates, and so saves the call that inPlace would make.
+	a.Add = func(state any, args []any) (any, error) {
+		x, isPresent := args[0].(float64)
+		if !isPresent {
+			return state, nil
+		}
+
+		t, _ := state.(*total)
+		if t == nil {
+			t = new(total)
+		}
+		t.n, t.x = t.n+1, t.x+x
+		return t, nil
+	}
+	return a
 }

@@ -238,14 +238,17 @@ func partTotals(n int, part func(v any, i int) types.Decimal) totals {
 func summingDoubles(finish finisher) func(*Call) (*Aggregator, error) {
 	return func(c *Call) (*Aggregator, error) {
 		a, err := summing(doubleTotals(), finish)(c)
-		a.Exact = exactMoments(sumX, func(m *sums) any {
+		result := func(m *sums) any {
 			if m.n == 0 {
 				return nil
 			}
 
 			v, _ := finish(int64(m.n), m.x) // doubles always fit
 			return v
-		})
+		}
+
+		a.InPlace = doubleSumInPlace(result)
+		a.Exact = exactMoments(sumX, result)
 		return a, err
 	}
 }

@@ -3,6 +3,7 @@ package avro
 import (
 	"encoding/binary"
 	"math"
+	"unicode/utf8"
 
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/internal/walk"
@@ -37,59 +38,99 @@ func (s *Schema) NewSplitter() *Splitter {
 
 // Split fills an entry for each field, and reports whether Validate accepts the payload. A union gives the value of its branch.
 func (sp *Splitter) Split(payload []byte, into []schema.SplitField) bool {
-	d := decoder{in: payload, budget: walk.NewBudget(len(payload))}
-	d.budget.Spend(1 + len(sp.fields))
+	budget := walk.NewBudget(len(payload))
+	budget.Spend(1 + len(sp.fields))
 
+	at := 0
 	for i, f := range sp.fields {
-		n := f.typ
-		if n.kind == kindUnion {
-			branch, err := d.index(len(n.branches), n)
-			if err != nil {
+		n, out := f.typ, &into[i]
+
+		// All values that begin with a number leave it in out. Most have one byte.
+		for n.kind.beginsWithNumber() {
+			if at < len(payload) && payload[at] < 0x80 {
+				out.Number = int64(payload[at]>>1) ^ -int64(payload[at]&1)
+				at++
+			} else if out.Number, at = longAt(payload, at); at < 0 {
 				return false
 			}
 
-			n = n.branches[branch]
-			d.budget.Spend(1)
+			if n.kind != kindUnion {
+				break
+			}
+			if uint64(out.Number) >= uint64(len(n.branches)) {
+				return false
+			}
+			n = n.branches[out.Number]
+			budget.Spend(1)
 		}
 
-		out := &into[i]
-		if !sp.read(&d, n, out) {
-			return false
+		switch rest := payload[at:]; {
+		case n.kind == kindLong, n.kind == kindNull:
+		case n.kind == kindInt:
+			if out.Number != int64(int32(out.Number)) {
+				return false
+			}
+		case n.kind == kindString:
+			if uint64(out.Number) > uint64(len(rest)) || !isUTF8(rest, int(out.Number)) {
+				return false
+			}
+			out.Text = rest[:out.Number]
+			at += len(out.Text)
+		case n.kind == kindDouble && len(rest) >= 8:
+			out.Number = int64(binary.LittleEndian.Uint64(rest))
+			at += 8
+		case n.kind == kindFloat && len(rest) >= 4:
+			out.Number = int64(math.Float64bits(float64(math.Float32frombits(binary.LittleEndian.Uint32(rest)))))
+			at += 4
+		case n.kind == kindBoolean && len(rest) >= 1 && rest[0] <= 1:
+			out.Number = int64(rest[0])
+			at++
+		case n.kind == kindEnum:
+			if uint64(out.Number) >= uint64(len(n.symbols)) {
+				return false
+			}
+			out.Text = sp.symbols[n][out.Number]
+		default:
+			budget.Spend(-1) // value spends the field's step again
+
+			d := decoder{in: rest, budget: budget}
+			if d.value(n, 1) != nil {
+				return false
+			}
+			at, budget = len(payload)-len(d.in), d.budget
 		}
-		out.IsNull, out.End = n.kind == kindNull, len(payload)-len(d.in)
+
+		out.IsNull, out.End = n.kind == kindNull, at
 	}
 
-	return len(d.in) == 0 && d.budget.Spend(0)
+	return at == len(payload) && budget.Spend(0)
 }
 
-// read takes the value of a field, whose step is spent.
-func (sp *Splitter) read(d *decoder, n *node, out *schema.SplitField) (isValid bool) {
-	var err error
+// beginsWithNumber reports whether Split reads a number at the start of the values.
+func (k kind) beginsWithNumber() bool {
+	const kinds = 1<<kindInt | 1<<kindLong | 1<<kindString | 1<<kindEnum | 1<<kindUnion
+	return uint(kinds)>>k&1 != 0
+}
 
-	switch size := len(d.in); {
-	case n.kind == kindLong, n.kind == kindInt:
-		out.Number, err = d.long()
-		return err == nil && (n.kind == kindLong || out.Number == int64(int32(out.Number)))
-	case n.kind == kindString:
-		out.Text, err = d.string()
-	case n.kind == kindDouble && size >= 8:
-		out.Number = int64(binary.LittleEndian.Uint64(d.in))
-		d.in = d.in[8:]
-	case n.kind == kindFloat && size >= 4:
-		out.Number = int64(math.Float64bits(float64(math.Float32frombits(binary.LittleEndian.Uint32(d.in)))))
-		d.in = d.in[4:]
-	case n.kind == kindBoolean && size >= 1 && d.in[0] <= 1:
-		out.Number = int64(d.in[0])
-		d.in = d.in[1:]
-	case n.kind == kindEnum:
-		var symbol int
-		if symbol, err = d.index(len(n.symbols), n); err == nil {
-			out.Text = sp.symbols[n][symbol]
-		}
-	default:
-		d.budget.Spend(-1) // value spends it again
-		err = d.value(n, 1)
+// longAt returns the number at a position, and the position after it or -1.
+func longAt(payload []byte, at int) (n int64, end int) {
+	n, size := binary.Varint(payload[at:])
+	if size <= 0 {
+		return 0, -1
 	}
+	return n, at + size
+}
 
-	return err == nil
+// isUTF8 reports whether the first bytes of some data are. Short ASCII takes two reads.
+func isUTF8(data []byte, size int) bool {
+	const highBits = 0x8080808080808080
+
+	if size <= 16 && len(data) >= 16 {
+		low := binary.LittleEndian.Uint64(data) & (1<<uint(8*size) - 1)
+		high := binary.LittleEndian.Uint64(data[8:]) & (1<<uint(8*max(size-8, 0)) - 1)
+		if (low|high)&highBits == 0 {
+			return true
+		}
+	}
+	return utf8.Valid(data[:size])
 }
