@@ -54,7 +54,10 @@ func (f *folder) result(current frame) (any, error) {
 	if f.hasValue && extends(current, f.last) {
 		missing[0].start = max(current[0].start, f.last[0].end)
 	} else {
-		f.state, f.seen = nil, keyMap{}
+		f.state = nil
+		if f.call.distinct {
+			f.seen = keyMap{}
+		}
 	}
 
 	for _, s := range missing {

@@ -39,7 +39,7 @@ type backlog struct {
 	sorter *spill.Sorter
 	row    types.Row
 
-	sorted spill.Cursor
+	sorted *spill.SortedRows
 	head   types.Row // the next row of sorted, or nil
 }
 
