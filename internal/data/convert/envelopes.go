@@ -14,8 +14,10 @@ type Envelopes struct{ converter jsonConverter }
 // Equal schemas usually have one address.
 func (e *Envelopes) Open(data []byte) (*connect.Schema, *jsontree.Value, error) {
 	c := &e.converter
-	if payload, ok := c.payloadAfterLastSchema(data); ok {
-		return c.lastSchema, &payload, nil
+	if text, ok := c.payloadAfterLastSchema(data); ok {
+		if payload, err := jsontree.ReadPayload(text); err == nil {
+			return c.lastSchema, &payload, nil
+		}
 	}
 
 	tree, err := jsontree.ParsePayload(data)

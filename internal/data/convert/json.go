@@ -89,13 +89,9 @@ func (c *jsonConverter) Decode(_ context.Context, _ string, data []byte) (*conne
 	if data == nil || len(data) == 0 && !c.envelope {
 		return nil, nil, nil
 	}
-	if payload, ok := c.payloadAfterLastSchema(data); ok {
-		v, err := c.codec.read(c.lastSchema, &payload)
-		return c.lastSchema, v, err
-	}
-	if !c.envelope {
-		if v, ok := c.plain.read(c.codec, data); ok {
-			return nil, v, nil
+	if s, payload, ok := c.knownSchema(data); ok {
+		if v, ok := c.plain.read(c.codec, s, payload); ok {
+			return s, v, nil
 		}
 	}
 
@@ -128,16 +124,22 @@ func (c *jsonConverter) open(envelope *jsontree.Value) (*connect.Schema, *jsontr
 	return s, envelope.Get("payload"), nil
 }
 
+// knownSchema returns a record's schema and its payload, unless that takes parsing an envelope.
+func (c *jsonConverter) knownSchema(data []byte) (_ *connect.Schema, payload []byte, ok bool) {
+	if !c.envelope || c.fixed != nil {
+		return c.fixed, data, true
+	}
+
+	payload, ok = c.payloadAfterLastSchema(data)
+	return c.lastSchema, payload, ok
+}
+
 // payloadAfterLastSchema returns the payload of an envelope that begins like the last one. Most records repeat their
 // predecessor's schema, which is usually longer than the payload.
-func (c *jsonConverter) payloadAfterLastSchema(data []byte) (jsontree.Value, bool) {
+func (c *jsonConverter) payloadAfterLastSchema(data []byte) ([]byte, bool) {
 	rest, same := bytes.CutPrefix(data, c.lastPrefix)
 	rest, closed := bytes.CutSuffix(rest, []byte("}"))
-	if c.lastPrefix == nil || !same || !closed || bytes.HasPrefix(rest, []byte(jsontree.ByteOrderMark)) {
-		return jsontree.Value{}, false
-	}
-	payload, err := jsontree.ReadPayload(rest)
-	return payload, err == nil
+	return rest, c.lastPrefix != nil && same && closed && !bytes.HasPrefix(rest, []byte(jsontree.ByteOrderMark))
 }
 
 // schemaOf returns the schema in an envelope. Equal schemas get one address, by which transforms and sinks cache their work.

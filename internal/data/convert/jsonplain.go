@@ -3,10 +3,13 @@ package convert
 import (
 	"errors"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/convert/internal/mapping"
 	"github.com/klamm/klamm/internal/data/jsonscan"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/jsontree"
@@ -23,17 +26,22 @@ const (
 
 var errNotPlain = errors.New("the text needs the parser of trees")
 
-// plainReader reads JSON without a schema in one pass, which takes a third of the time of building a tree first. It gives up at
-// any fault and near any limit, and leaves those to the tree.
+// plainReader reads JSON in one pass, which takes a third of the time of building a tree first. It gives up at any fault and near
+// any limit, and leaves those to the tree.
 type plainReader struct {
 	codec   jsonCodec
 	scanner jsonscan.Scanner
 	text    string // a copy of the scanner's data, which the strings share
 	// members is the size of the last record's outermost object.
 	members int
+	// indexes has the index of each field by its name, for the structs whose members have left their order.
+	indexes mapping.Cache[*connect.Schema, map[string]int]
+	// extra has the names of the members that the open structs have no field for.
+	extra []string
 }
 
-func (r *plainReader) read(codec jsonCodec, data []byte) (_ any, ok bool) {
+// read returns the value of a text. Its schema may be nil.
+func (r *plainReader) read(codec jsonCodec, s *connect.Schema, data []byte) (_ any, ok bool) {
 	if len(data) > maxPlainBytes || !utf8.Valid(data) {
 		return nil, false
 	}
@@ -41,50 +49,90 @@ func (r *plainReader) read(codec jsonCodec, data []byte) (_ any, ok bool) {
 	r.codec, r.text = codec, string(data)
 	r.scanner = jsonscan.Scanner{Data: data, MaxDepth: schema.MaxPayloadDepth}
 
-	v := r.value()
+	v := r.value("", s)
 	err := r.scanner.End()
 
 	r.scanner, r.text = jsonscan.Scanner{}, ""
 	return v, err == nil
 }
 
-func (r *plainReader) value() any {
-	s := &r.scanner
+// value is jsonCodec.readField for the next value of the text.
+func (r *plainReader) value(name string, s *connect.Schema) any {
+	var token jsontree.Value
 
-	switch first := s.Peek(); first {
-	case '"':
-		return r.string()
-	case '{':
-		return r.object()
-	case '[':
-		items := []any{}
-		for i := 0; s.More(i, ']'); i++ {
-			items = append(items, r.value())
+	switch first := r.scanner.Peek(); {
+	case first == '"':
+		token.Kind = jsontree.String
+		token.Text = r.string()
+		if s == nil || s.Type == connect.TypeString {
+			return token.Text
 		}
-		return items
-	case 'n':
-		s.Literal()
-		return nil
-	case 't', 'f':
-		s.Literal()
-		return first == 't'
+	case first != '{' && first != '[':
+		r.literal(first, &token)
+	case first == '{' && s == nil:
+		return r.object(nil)
+	case first == '[' && s == nil:
+		return r.array(nil)
+	case first == '{' && s.Type == connect.TypeStruct:
+		return r.structure(s)
+	case first == '{' && s.Type == connect.TypeMap && values.HasStringKeys(s):
+		return r.object(s.Value)
+	case first == '[' && s.Type == connect.TypeArray:
+		return r.array(s.Value)
+	default:
+		token = r.tree()
 	}
 
-	start := s.Pos
-	length := len(s.Literal())
-	if s.Err != nil || length > plainDigits {
-		s.Fail(errNotPlain)
+	if r.scanner.Err != nil {
 		return nil
 	}
-
-	n, err := r.codec.readNumber(&jsontree.Value{Kind: jsontree.Number, Text: r.text[start : start+length]})
-	if err != nil {
-		s.Fail(err)
-	}
-	return n
+	return r.convert(name, s, &token)
 }
 
-func (r *plainReader) object() map[string]any {
+func (r *plainReader) convert(name string, s *connect.Schema, token *jsontree.Value) any {
+	v, err := r.codec.readField(name, s, token)
+	if err != nil {
+		r.scanner.Fail(err)
+	}
+	return v
+}
+
+func (r *plainReader) literal(first byte, token *jsontree.Value) {
+	switch first {
+	case 'n':
+		token.Kind = jsontree.Null
+	case 't', 'f':
+		token.Kind = jsontree.Bool
+	default:
+		token.Kind = jsontree.Number
+	}
+
+	start := r.scanner.Pos
+	length := len(r.scanner.Literal())
+	if length > plainDigits {
+		r.scanner.Fail(errNotPlain)
+	}
+	token.Text = r.text[start : start+length]
+}
+
+// tree reads a rare kind of value, such as a map whose keys are numbers.
+func (r *plainReader) tree() jsontree.Value {
+	tree, err := jsontree.ReadPayload(r.scanner.Skip())
+	if err != nil {
+		r.scanner.Fail(err)
+	}
+	return tree
+}
+
+func (r *plainReader) array(element *connect.Schema) []any {
+	items := []any{}
+	for i := 0; r.scanner.More(i, ']'); i++ {
+		items = append(items, r.value("", element))
+	}
+	return items
+}
+
+func (r *plainReader) object(value *connect.Schema) map[string]any {
 	s := &r.scanner
 	isOutermost := s.Depth == 0
 
@@ -98,7 +146,7 @@ func (r *plainReader) object() map[string]any {
 		key := r.string()
 		s.Colon()
 
-		members[key] = r.value()
+		members[key] = r.value("", value)
 		if len(members) <= i { // the key is repeated
 			s.Fail(errNotPlain)
 		}
@@ -108,6 +156,77 @@ func (r *plainReader) object() map[string]any {
 		r.members = len(members)
 	}
 	return members
+}
+
+// missingMember stands for the value of a field until its member is read.
+type missingMember struct{}
+
+func (r *plainReader) structure(s *connect.Schema) *connect.Struct {
+	v := connect.NewStruct(s)
+	firstExtra := len(r.extra)
+
+	// Most writers keep the order of the schema. The fields from next on have had no member yet.
+	next := 0
+	for i := 0; r.scanner.More(i, '}'); i++ {
+		name := r.string()
+		r.scanner.Colon()
+
+		at, isField := next, true
+		if next == len(s.Fields) || s.Fields[next].Name != name {
+			at, isField = r.indexesOf(s)[name]
+		}
+
+		if !isField {
+			r.extra = append(r.extra, name)
+			r.value("", nil)
+			continue
+		}
+		if at < next && v.Values[at] != (missingMember{}) { // the key is repeated
+			r.scanner.Fail(errNotPlain)
+		}
+
+		for ; next < at; next++ {
+			v.Values[next] = missingMember{}
+		}
+		next = max(next, at+1)
+		v.Values[at] = r.value(name, s.Fields[at].Schema)
+	}
+
+	for i := range s.Fields {
+		if _, isMissing := v.Values[i].(missingMember); isMissing || i >= next {
+			v.Values[i] = r.convert(s.Fields[i].Name, s.Fields[i].Schema, nil)
+		}
+	}
+
+	r.endExtra(firstExtra)
+	return v
+}
+
+func (r *plainReader) indexesOf(s *connect.Schema) map[string]int {
+	if r.indexes == nil {
+		r.indexes = mapping.Cache[*connect.Schema, map[string]int]{}
+	}
+
+	indexes, _ := r.indexes.Get(s, func() (map[string]int, error) {
+		indexes := make(map[string]int, len(s.Fields))
+		for i, f := range s.Fields {
+			indexes[f.Name] = i
+		}
+		return indexes, nil
+	})
+	return indexes
+}
+
+// endExtra checks that the extra members of a struct have different names, and forgets them.
+func (r *plainReader) endExtra(first int) {
+	names := r.extra[first:]
+	slices.Sort(names)
+	if len(slices.Compact(names)) < len(names) {
+		r.scanner.Fail(errNotPlain)
+	}
+
+	clear(names)
+	r.extra = r.extra[:first]
 }
 
 func (r *plainReader) string() string {

@@ -1,8 +1,12 @@
 package convert
 
 import (
+	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"reflect"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/klamm/klamm/internal/data/schema/jsontree"
@@ -19,7 +23,7 @@ func FuzzThePlainReaderAgreesWithTheTree(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, data []byte) {
 		codec := jsonCodec{exact: true}
-		got, ok := new(plainReader).read(codec, data)
+		got, ok := new(plainReader).read(codec, nil, data)
 		if !ok {
 			return
 		}
@@ -44,9 +48,68 @@ func TestAnExactCodecRoundsNoNumber(t *testing.T) {
 		"12345678901234567.89": "connect.Decimal 12345678901234567.89",
 		"9007199254740993.0":   "connect.Decimal 9007199254740993",
 	} {
-		v, _ := new(plainReader).read(jsonCodec{exact: true}, []byte(text))
+		v, _ := new(plainReader).read(jsonCodec{exact: true}, nil, []byte(text))
 		if got := fmt.Sprintf("%T %[1]v", v); got != want {
 			t.Errorf("%s is read as %s", text, got)
 		}
 	}
+}
+
+// orderSchema has each kind of schema, and defaults.
+const orderSchema = `{"type":"struct","fields":[
+	{"field":"id","type":"int16"},
+	{"field":"name","type":"string","optional":true,"default":"none"},
+	{"field":"price","type":"bytes","optional":true,"name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"2"}},
+	{"field":"weight","type":"float","default":1.5},
+	{"field":"items","type":"array","optional":true,"items":{"type":"struct","fields":[
+		{"field":"a","type":"boolean","optional":true},{"field":"b","type":"bytes","optional":true}]}},
+	{"field":"tags","type":"map","optional":true,"keys":{"type":"string"},"values":{"type":"int8","optional":true}},
+	{"field":"counts","type":"map","optional":true,"keys":{"type":"int32"},"values":{"type":"string"}}]}`
+
+func FuzzThePlainReaderAgreesWithTheTreeOnASchema(f *testing.F) {
+	members := []string{
+		`"id":1`, `"id":1e2`, `"id":99999`, `"\u0069d":2`, `"id":null`, `"name":"a\n"`, `"name":null`, `"name":1`, `"price":1.25`,
+		`"price":"AQI="`, `"weight":"NaN"`, `"weight":null`, `"items":[{"b":"AA==","a":true},{},{"c":1}]`, `"items":{}`,
+		`"items":[{"a":true,"a":true}]`, `"tags":{"a":1,"b":null}`, `"tags":{"a":1,"a":1}`, `"tags":[["a",1]]`, `"counts":[[1,"a"]]`,
+		`"counts":[{"key":1,"key":2}]`, `"x":{"y":[1e999]}`, `"x":1`, `"y":{"a":1,"a":2}`, `"z":[ ]`,
+	}
+
+	random := rand.New(rand.NewPCG(1, 1))
+	for range 600 {
+		chosen := []string{members[0]}
+		for range random.IntN(5) {
+			chosen = slices.Insert(chosen, random.IntN(len(chosen)+1), members[random.IntN(len(members))])
+		}
+		f.Add([]byte("{" + strings.Join(chosen, ",") + "}"))
+	}
+
+	codec := jsonCodec{}
+	text, _ := jsontree.ParseSchema(orderSchema)
+	s, err := codec.readSchema(text)
+	if err != nil {
+		f.Fatal(err)
+	}
+
+	var reader plainReader
+	if _, ok := reader.read(codec, s, []byte(`{"z":1,"tags":{"a":1},"id":1,"items":[{}],"counts":[[1,"a"]]}`)); !ok {
+		f.Fatal("the reader gives up on a valid record")
+	}
+
+	f.Fuzz(func(t *testing.T, data []byte) {
+		got, ok := reader.read(codec, s, data)
+		if !ok {
+			return
+		}
+
+		tree, err := jsontree.ParsePayload(data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want, err := codec.read(s, tree)
+
+		// NaN differs from itself.
+		if err != nil || !reflect.DeepEqual(got, want) && !bytes.Contains(data, []byte("N")) {
+			t.Errorf("got %#v, and the tree gives %#v (%v)", got, want, err)
+		}
+	})
 }
