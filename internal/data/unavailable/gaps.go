@@ -2,6 +2,7 @@ package unavailable
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/md5"
 	"encoding/base64"
 	"encoding/hex"
@@ -26,12 +27,16 @@ type Gaps struct {
 
 // Has reports whether the value of a field is unavailable as a whole.
 func (g Gaps) Has(field string, value any) bool {
+	return g.matches(value) || slices.ContainsFunc(g.fields, func(column string) bool { return isFieldOf(field, column) })
+}
+
+func (g Gaps) matches(value any) bool {
 	for _, p := range g.placeholders {
 		if p.matches(value) {
 			return true
 		}
 	}
-	return slices.ContainsFunc(g.fields, func(column string) bool { return isFieldOf(field, column) })
+	return false
 }
 
 // Find looks for an unavailable value anywhere in a record's value, which may still be serialized. The field is empty if its name
@@ -52,39 +57,41 @@ func (g Gaps) Find(value any) (field string, found bool) {
 
 // FindInside looks for a placeholder in a value, and at any depth of its structs, maps and arrays.
 func (g Gaps) FindInside(value any) (field string, found bool) {
-	for _, p := range g.placeholders {
-		if p.matches(value) {
-			return "", true
-		}
-	}
-
-	inside := func(name string, part any) bool {
-		field, found = g.FindInside(part)
-		if found && field == "" {
-			field = name
-		}
-		return found
-	}
-
 	switch v := value.(type) {
+	case string, []byte:
+		return "", g.matches(value)
 	case *connect.Struct:
 		for i, part := range v.Values {
-			if inside(v.Schema.Fields[i].Name, part) {
-				break
+			if field, found := g.FindInside(part); found {
+				return cmp.Or(field, v.Schema.Fields[i].Name), true
 			}
 		}
 	case map[string]any:
+		if g.matches(value) {
+			return "", true
+		}
 		for name, part := range v {
-			if inside(name, part) {
-				break
+			if field, found := g.FindInside(part); found {
+				return cmp.Or(field, name), true
 			}
 		}
 	case connect.Map:
-		found = slices.ContainsFunc(v, func(entry connect.MapEntry) bool { return inside("", entry.Value) })
+		for _, entry := range v {
+			if field, found := g.FindInside(entry.Value); found {
+				return field, true
+			}
+		}
 	case []any:
-		found = slices.ContainsFunc(v, func(element any) bool { return inside("", element) })
+		if g.matches(value) {
+			return "", true
+		}
+		for _, element := range v {
+			if field, found := g.FindInside(element); found {
+				return field, true
+			}
+		}
 	}
-	return field, found
+	return "", false
 }
 
 // CheckNames returns an error if the record's headers name an unavailable field that is not among its fields. A transform may have
@@ -133,6 +140,8 @@ type placeholder struct {
 	// texts are the placeholder itself, what binary.handling.mode and JSON make of its bytes, and its form in an array of UUIDs.
 	texts  []string
 	asJSON [][]byte
+	// lengths has a bit for the length of each text, modulo 64. It rules most values out.
+	lengths uint64
 }
 
 func newPlaceholder(text string) *placeholder {
@@ -157,6 +166,7 @@ func newPlaceholder(text string) *placeholder {
 
 	for _, form := range p.texts {
 		p.asJSON = append(p.asJSON, []byte(strconv.Quote(form)))
+		p.lengths |= 1 << (len(form) % 64)
 	}
 	p.asJSON = append(p.asJSON, []byte(strings.ReplaceAll(fmt.Sprint(p.data), " ", ",")))
 	return p
@@ -173,7 +183,7 @@ func nameUUID(data []byte) string {
 func (p *placeholder) matches(value any) bool {
 	switch v := value.(type) {
 	case string:
-		return slices.Contains(p.texts, v)
+		return p.lengths&(1<<(len(v)%64)) != 0 && slices.Contains(p.texts, v)
 	case []byte:
 		return p.isExactly(v)
 	case map[string]any: // hstore
