@@ -112,6 +112,13 @@ type BatchLimiter interface {
 	MaxBatch() int
 }
 
+// BulkWriter is a sink task that pays a high price for each call of Put, such as a transaction. While it has a backlog and Put
+// is quick, the worker lets its batches grow from 2,000 to 16,000 records. A [BatchLimiter] and max.poll.records prevent that.
+type BulkWriter interface {
+	// WantsLargeBatches reports whether batches may grow. The worker asks after each call of Put.
+	WantsLargeBatches() bool
+}
+
 // EagerCommitter is a sink task for which some records are not safe to repeat after later ones.
 type EagerCommitter interface {
 	// NeedsCommit reports whether the worker should commit the offsets of the last call of Put before it makes the next one.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -23,7 +22,6 @@ import (
 )
 
 const (
-	defaultPollRecords = 2000
 	// flushInterval is how often a connect.Flusher is called.
 	flushInterval = time.Second
 	// commitTimeout limits one commit. The next one repeats it.
@@ -43,6 +41,7 @@ type sink struct {
 	task        connect.SinkTask
 	deadLetters *deadLetters
 	fetches     *fetchLimit
+	batches     *batchSizer
 
 	mu        sync.Mutex // serializes the loop and the consumer's callbacks, so that the plugin is never called twice at once
 	failure   error      // once it is set, the plugin is not called again
@@ -52,9 +51,10 @@ type sink struct {
 	committed offsets
 	notes     notes // of the committed offsets
 	restores  map[connect.TopicPartition]connect.Restore
-	batch     []connect.Record // for reuse
-	polled    []*kgo.Record
-	rejected  []rejection // by the current call of Put
+	// current is the poll that the loop handles. ahead is the next one, if the consumer had it in time.
+	current, ahead *poll
+	polled         []*kgo.Record
+	rejected       []rejection // by the current call of Put
 
 	hasNewStarts bool // stored has an offset from chooseStarts that is not committed yet
 	omitsNotes   bool // the cluster has refused a note for its length
@@ -70,6 +70,7 @@ func (t *Task) runSink(stop, work context.Context, plugin connect.Sink) (err err
 	s := &sink{Task: t, stop: stop, work: work, starts: offsets{}, handled: offsets{}, stored: offsets{}, committed: offsets{}}
 	s.restores = map[connect.TopicPartition]connect.Restore{}
 	s.notes = notes{}
+	s.current, s.ahead = new(poll), new(poll)
 	if s.deadLetters, err = openDeadLetters(stop, t); err != nil {
 		return KafkaError(err)
 	}
@@ -90,6 +91,7 @@ func (t *Task) runSink(stop, work context.Context, plugin connect.Sink) (err err
 	}
 	defer func() { err = errors.Join(err, s.task.Close()) }()
 
+	s.batches = newBatchSizer(s.task, t.Spec.ClientProperties("consumer")["max.poll.records"])
 	s.fetches = newFetchLimit(stop, budget.PoolOf(stop), t.FetchBytes)
 	defer s.fetches.close()
 	cl, err := dial(stop, t.Spec, "consumer", t.ID, append(subscription(t.Spec),
@@ -163,31 +165,26 @@ func subscription(c *spec.Connector) []kgo.Opt {
 }
 
 func (s *sink) loop(cl *kgo.Client) error {
-	limit, _ := strconv.Atoi(strings.TrimSpace(s.Spec.ClientProperties("consumer")["max.poll.records"]))
-	if limit <= 0 {
-		limit = defaultPollRecords
-	}
-	if limiter, ok := s.task.(connect.BatchLimiter); ok {
-		limit = max(1, min(limit, limiter.MaxBatch()))
-	}
 	flushes := pacer{interval: flushInterval}
 	verifications := pacer{interval: verifyInterval}
 	commits := pacer{interval: s.Spec.Worker.Config.Millis("offset.flush.interval.ms")}
 	shareMemory := s.fetchLimiter(cl)
 	for s.stop.Err() == nil {
 		shareMemory()
-		ctx, cancel := context.WithTimeout(s.stop, flushInterval)
-		fetches := cl.PollRecords(ctx, limit)
-		cancel()
-		release := s.fetches.large.polled(cl.BufferedFetchRecords())
+		s.poll(cl)
 		err := s.guarded(func() error {
-			defer release()
-			polled := fetches.Records()
-			defer recycle(polled)
-			if err := errors.Join(s.copy(cl, polled), s.fetchError(cl, fetches), s.fetches.large.check()); err != nil {
+			// The decoder ends within the lock, so that a rebalance finds the poll ahead at rest.
+			decoding, cancel := context.WithCancel(s.work)
+			defer cancel()
+			defer s.ahead.decoder.Wait()
+			defer s.current.reset()
+
+			copyErr := s.copy(cl, func() { s.readAhead(decoding, cl) })
+			if err := errors.Join(copyErr, s.fetchError(cl, s.current.fetches), s.fetches.large.check()); err != nil {
+				cancel()
 				return err
 			}
-			if len(polled) == 0 && verifications.isDue() {
+			if len(s.current.records) == 0 && verifications.isDue() {
 				if err := verifications.run(s.verify); err != nil {
 					return err
 				}
@@ -210,6 +207,52 @@ func (s *sink) loop(cl *kgo.Client) error {
 		}
 	}
 	return nil
+}
+
+// poll fills the current poll, and blocks rebalances until the loop allows them again.
+func (s *sink) poll(cl *kgo.Client) {
+	ctx, cancel := context.WithTimeout(s.stop, flushInterval)
+	defer cancel()
+
+	s.mu.Lock()
+	isAhead := !s.ahead.isEmpty()
+	s.mu.Unlock()
+
+	if !isAhead {
+		s.current.fill(ctx, cl, s.batches.limit, &s.fetches.large)
+		return
+	}
+
+	// A poll whose context has ended returns no records. Like any other, it waits for a rebalance that is due, in which revoke
+	// drops the records that the task may no longer put. So a rebalance waits for one batch, and not for two.
+	cancel()
+	cl.PollRecords(ctx, 1)
+
+	s.mu.Lock()
+	s.current, s.ahead = s.ahead, s.current
+	s.mu.Unlock()
+}
+
+// readAhead takes the records that the consumer has already, and decodes them while the target stores the current poll.
+func (s *sink) readAhead(ctx context.Context, cl *kgo.Client) {
+	// An error may move the consumer to other offsets.
+	if len(s.current.records) == 0 || s.current.fetches.Err() != nil {
+		return
+	}
+
+	// Taking the last buffered record starts the next fetch, so the two polls have to fit the memory for one.
+	buffered := cl.BufferedFetchBytes()
+	if buffered == 0 || s.current.size()+buffered > s.fetches.share() {
+		return
+	}
+
+	s.ahead.fill(nil, cl, s.batches.limit, &s.fetches.large) //lint:ignore SA1012 the consumer does not wait without a context
+	if s.ahead.isEmpty() {
+		s.ahead.reset()
+		return
+	}
+
+	s.ahead.decodeAhead(ctx, s.Spec)
 }
 
 // guarded calls f with the lock, unless the task has failed. An error of f fails the task.
@@ -248,11 +291,10 @@ func (s *sink) fetchError(cl *kgo.Client, fetches kgo.Fetches) error {
 	return nil
 }
 
-// copy puts the records before a bad one too, so that the task stops exactly there.
-func (s *sink) copy(cl *kgo.Client, polled []*kgo.Record) error {
-	s.batch = slices.Grow(s.batch[:0], len(polled))
-	batch := s.batch
-	defer clear(batch[:len(polled)])
+// copy puts the current poll. It puts the records before a bad one too, so that the task stops exactly there. It calls
+// beforeLastPut if it has decoded all records.
+func (s *sink) copy(cl *kgo.Client, beforeLastPut func()) error {
+	polled, batch := s.current.records, s.current.batch[:0]
 	var skipped []rejection
 	var failure error
 	barrier, _ := s.task.(connect.CommitBarrier)
@@ -264,7 +306,7 @@ func (s *sink) copy(cl *kgo.Client, polled []*kgo.Record) error {
 		var kept bool
 		out := &batch[:len(batch)+1][len(batch)]
 		failure = s.retry(s.stop, func() (err error) {
-			kept, err = decode(s.work, s.Spec, in, out)
+			kept, err = s.current.decode(s.work, s.Spec, i, out)
 			return err
 		})
 		if bad := badRecord(failure); bad != nil {
@@ -293,6 +335,10 @@ func (s *sink) copy(cl *kgo.Client, polled []*kgo.Record) error {
 		}
 		batch = batch[:len(batch)+1]
 	}
+
+	if failure == nil {
+		beforeLastPut()
+	}
 	if err := s.put(polled[first:], batch, skipped); err != nil {
 		return err
 	}
@@ -320,6 +366,7 @@ func (s *sink) put(polled []*kgo.Record, batch []connect.Record, skipped []rejec
 	s.polled, s.rejected = polled, nil
 	defer func() { s.polled, s.rejected = nil, nil }()
 	if len(batch) > 0 {
+		began := time.Now()
 		err := s.retry(s.stop, s.watch(func() error {
 			s.rejected = nil
 			return s.task.Put(s.work, batch)
@@ -327,6 +374,7 @@ func (s *sink) put(polled []*kgo.Record, batch []connect.Record, skipped []rejec
 		if err != nil {
 			return err
 		}
+		s.batches.observe(len(polled), time.Since(began))
 	}
 	skipped = append(skipped, s.rejected...)
 	if err := s.deadLetters.write(s.work, skipped); err != nil {
@@ -433,6 +481,7 @@ func (s *sink) tryCommit(cl *kgo.Client) (err error) {
 	if err == nil {
 		maps.Copy(s.committed, s.stored)
 		maps.Copy(s.notes, current)
+		s.hasNewStarts = false
 	}
 	return err
 }
@@ -495,6 +544,7 @@ func (s *sink) revoke(cl *kgo.Client, revoked map[string][]int32) {
 		_ = s.guarded(s.flush)
 	}
 	s.mu.Lock()
+	s.ahead.drop(revoked)
 	if cl != nil {
 		_ = s.commit(cl) // the next owner repeats the records
 	}
