@@ -100,6 +100,8 @@ type DB struct {
 	// zeroDates says what becomes of MySQL's zero date, and unit is that of SQLite's numeric times, or zero to guess it.
 	zeroDates string
 	unit      time.Duration
+	// writesInBulk is set by EnableBulk.
+	writesInBulk bool
 }
 
 // Options are the settings for which connectors have different keys.

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -118,7 +119,7 @@ func (d *Dialect) TableNamed(name string) Table {
 // Placeholder returns the placeholder of parameter n, which counts from 1.
 func (d *Dialect) Placeholder(n int) string {
 	if d.numbered {
-		return fmt.Sprint("$", n)
+		return "$" + strconv.Itoa(n)
 	}
 	return "?"
 }
@@ -202,10 +203,7 @@ func (db *DB) Bind(s *connect.Schema, v any, c Column) any {
 	case time.Time:
 		return db.formatTime(s, v, c)
 	}
-	if db.bindsText {
-		return fmt.Sprint(v)
-	}
-	return v
+	return db.Argument(v)
 }
 
 const timestampLayout = "2006-01-02 15:04:05.999999"

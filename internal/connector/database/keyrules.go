@@ -28,17 +28,23 @@ type keyRules struct {
 	upsertsByAny bool
 }
 
-func postgresKeys() keyRules {
-	const table = `to_regclass(concat_ws('.', quote_ident(nullif($1, '')), quote_ident($2)))`
+// postgresTable is the oid of the table that the parameters of a query name.
+const postgresTable = `to_regclass(concat_ws('.', quote_ident(nullif($1, '')), quote_ident($2)))`
 
+// postgresVersionQuery returns a versionQuery with more columns, in which t is the table.
+func postgresVersionQuery(more string) string {
+	return `SELECT ARRAY(SELECT a::text FROM pg_attribute a WHERE attrelid = t AND attnum > 0)::text,
+			ARRAY(SELECT indexrelid FROM pg_index WHERE indrelid = t)::text,
+			ARRAY(SELECT oid FROM pg_constraint WHERE conrelid = t)::text` + more + `
+		FROM ` + postgresTable + ` t`
+}
+
+func postgresKeys() keyRules {
 	// to_jsonb reads the attributes that older servers lack.
 	return keyRules{
-		exact:      `%s::text COLLATE "C"`,
-		paddedType: "bpchar",
-		versionQuery: `SELECT ARRAY(SELECT a::text FROM pg_attribute a WHERE attrelid = t AND attnum > 0)::text,
-				ARRAY(SELECT indexrelid FROM pg_index WHERE indrelid = t)::text,
-				ARRAY(SELECT oid FROM pg_constraint WHERE conrelid = t)::text
-			FROM ` + table + ` t`,
+		exact:        `%s::text COLLATE "C"`,
+		paddedType:   "bpchar",
+		versionQuery: postgresVersionQuery(""),
 		traitsQuery: `SELECT attname, coalesce(to_jsonb(a) ->> 'attgenerated', '') <> '',
 				coalesce(to_jsonb(a) ->> 'attidentity', '') = 'a', false,
 				'citext' IN (SELECT typname FROM pg_type WHERE oid IN (t.oid, t.typbasetype))
@@ -49,12 +55,12 @@ func postgresKeys() keyRules {
 				EXISTS (SELECT FROM pg_constraint
 					WHERE conrelid = attrelid AND contype IN ('f', 'x') AND conkey && ARRAY[attnum, 0::int2])
 			FROM pg_attribute a JOIN pg_type t ON t.oid = atttypid
-			WHERE attrelid = ` + table + ` AND attnum > 0 AND NOT attisdropped`,
+			WHERE attrelid = ` + postgresTable + ` AND attnum > 0 AND NOT attisdropped`,
 		// Unlike indkey, indoption leaves out the columns of INCLUDE.
 		keysQuery: `SELECT indexrelid::text, coalesce(attname, ''), false, indpred IS NOT NULL, NOT indimmediate, ''
 			FROM pg_index CROSS JOIN generate_subscripts(indoption, 1) n
 				LEFT JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[n]
-			WHERE indrelid = ` + table + ` AND indisunique ORDER BY 1, n`,
+			WHERE indrelid = ` + postgresTable + ` AND indisunique ORDER BY 1, n`,
 	}
 }
 

@@ -2,7 +2,6 @@ package database
 
 import (
 	"encoding/binary"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -77,6 +76,25 @@ func (db *DB) Parameter(s *connect.Schema, v any, c Column) (any, error) {
 		return text, err
 	}
 	return db.Bind(s, v, c), nil
+}
+
+// Converter returns [DB.Parameter] for one schema and one column. It passes most numbers and booleans on as they are, so its
+// results need [Dialect.Argument] before they reach a driver.
+func (db *DB) Converter(s *connect.Schema, c Column) func(v any) (any, error) {
+	columnType := baseType(c.Type)
+	_, isTime := timeTypeOf(s)
+	isPlain := !isTime && s.Name != jsonName && !holdsDays(columnType) && !holdsClock(columnType) &&
+		columnType != "bit" && columnType != "varbit"
+
+	return func(v any) (any, error) {
+		switch v.(type) {
+		case string, bool, int8, int16, int32, int64, float32, float64:
+			if isPlain {
+				return v, nil
+			}
+		}
+		return db.Parameter(s, v, c)
+	}
 }
 
 // baseType returns the name of a type in lower case and without its size, which SQLite reports as it was declared.
@@ -182,19 +200,6 @@ func vectorBytes(elements []any) ([]byte, error) {
 		data = binary.LittleEndian.AppendUint32(data, math.Float32bits(f))
 	}
 	return data, nil
-}
-
-// quoteElement spells a parameter as an element of an array or an hstore.
-func quoteElement(parameter any) string {
-	if parameter == nil {
-		return "NULL"
-	}
-
-	text := fmt.Sprint(parameter)
-	if data, ok := parameter.([]byte); ok {
-		text = `\x` + hex.EncodeToString(data)
-	}
-	return `"` + strings.ReplaceAll(strings.ReplaceAll(text, `\`, `\\`), `"`, `\"`) + `"`
 }
 
 func jsonText(s *connect.Schema, v any) (string, error) {

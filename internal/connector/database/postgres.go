@@ -77,7 +77,7 @@ func openPostgres(t target) (*sql.DB, error) {
 	// A server may be set to round floats, or to spell bytes in an old way. PgBouncer refuses both as startup parameters.
 	const exact = `SELECT set_config(name, CASE name WHEN 'bytea_output' THEN 'hex' ELSE max_val END, false) FROM pg_settings
 		WHERE name = 'bytea_output' AND setting <> 'hex' OR name = 'extra_float_digits' AND setting NOT IN ('1', '2', '3')`
-	return t.session.open(stdlib.GetConnector(*config), []string{exact}), nil
+	return t.session.open(copyConnector{stdlib.GetConnector(*config)}, []string{exact}), nil
 }
 
 // postgresZone returns PostgreSQL's name for a time zone. Its offsets count westwards.

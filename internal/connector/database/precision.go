@@ -1,7 +1,6 @@
 package database
 
 import (
-	"fmt"
 	"math/big"
 	"strconv"
 	"strings"
@@ -63,7 +62,8 @@ func (p Precision) Cuts(parameter any) bool {
 
 	text, isText := parameter.(string)
 	if !isText {
-		text = fmt.Sprint(parameter)
+		var buffer [32]byte
+		text = string(appendScalar(buffer[:0], parameter))
 	}
 	if !p.isArray {
 		return p.cuts(text)

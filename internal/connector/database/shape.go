@@ -20,6 +20,8 @@ type Shape struct {
 	Keys []UniqueKey
 	// ResolvesConflicts is set if a constraint may replace or ignore a row instead of refusing it, as SQLite's can.
 	ResolvesConflicts bool
+	// AcceptsCopy is set if COPY writes to the table as INSERT does. It needs [DB.EnableBulk].
+	AcceptsCopy bool
 	// Version is the result of [DB.Version] from before the other fields were read.
 	Version string
 }
@@ -36,6 +38,8 @@ type Traits struct {
 	Loose bool
 	// Related is set if a foreign key or an exclusion constraint ties the column to other rows.
 	Related bool
+	// Bulk says how to write many values with one statement.
+	Bulk BulkTraits
 }
 
 // UniqueKey is a primary key or a unique index.
@@ -98,6 +102,9 @@ func (db *DB) Describe(ctx context.Context, q Querier, t Table) (s *Shape, err e
 	}
 	if s.Traits, err = db.traitsOf(ctx, q, t); err == nil {
 		s.Keys, err = db.keysOf(ctx, q, t)
+	}
+	if err == nil && db.writesInBulk {
+		err = db.describeBulk(ctx, q, t, s)
 	}
 	return s, db.Wrap("read the keys of table "+t.String(), err)
 }

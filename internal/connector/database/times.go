@@ -82,8 +82,8 @@ func timeTypeOf(s *connect.Schema) (t timeType, ok bool) {
 // timeParameter returns the text of a date, a time or a duration that Debezium has encoded. It converts nothing for a column of
 // numbers, which holds the encoded value.
 func (db *DB) timeParameter(s *connect.Schema, v any, columnType string) (text string, converted bool, err error) {
-	holdsDays := columnType == "date" || columnType == "datetime" || strings.HasPrefix(columnType, "timestamp")
-	holdsClock := columnType == "time" || columnType == "timetz"
+	holdsDays := holdsDays(columnType)
+	holdsClock := holdsClock(columnType)
 
 	t, known := timeTypeOf(s)
 	n, isNumber := connectvalue.Int(v)
@@ -233,3 +233,9 @@ func clockText(n int64, unit time.Duration) string {
 	fraction := strings.TrimRight(fmt.Sprintf(".%09d", count%perSecond*uint64(unit)), "0")
 	return fmt.Sprintf("%s%02d:%02d:%02d%s", sign, seconds/3600, seconds/60%60, seconds%60, strings.TrimSuffix(fraction, "."))
 }
+
+func holdsDays(columnType string) bool {
+	return columnType == "date" || columnType == "datetime" || strings.HasPrefix(columnType, "timestamp")
+}
+
+func holdsClock(columnType string) bool { return columnType == "time" || columnType == "timetz" }

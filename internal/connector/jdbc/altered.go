@@ -61,5 +61,5 @@ func (l *layout) suits(s *database.Shape) bool {
 		return !slices.Contains(s.Columns, f.column) || s.Traits[f.column.Name] != f.Traits
 	}
 	sameKeys := reflect.DeepEqual(s.Keys, l.shape.Keys) && s.ResolvesConflicts == l.shape.ResolvesConflicts
-	return sameKeys && !slices.ContainsFunc(l.fields, changed)
+	return sameKeys && !slices.ContainsFunc(l.fields, changed) && l.methodFor(s) == l.methodFor(l.shape)
 }

@@ -35,6 +35,7 @@ func (l *layout) prepareTable(ctx context.Context, log *slog.Logger) error {
 		statement, err := l.nextChange(shape.Columns)
 		if statement == "" {
 			l.fit = l.compareKeys()
+			l.method = l.methodFor(shape)
 			return err
 		}
 		// A change that failed may have lost a race with another task, so only the table tells whether it is still needed.
@@ -73,6 +74,7 @@ func (l *layout) nextChange(columns []database.Column) (string, error) {
 
 			l.fields[i].column = columns[j]
 			l.fields[i].Traits = l.shape.Traits[columns[j].Name]
+			l.fields[i].convert = l.db.Converter(f.schema, columns[j])
 			l.fields[i].precision = l.db.PrecisionOf(f.schema, columns[j])
 		case i < l.keys:
 			return "", fmt.Errorf("table %s has no column %q for the primary key; check %s", l.table, f.name, o.names.keyFields)

@@ -18,9 +18,10 @@ type layout struct {
 	operation string
 	fields    []field // the primary key first
 	keys      int     // how many fields the primary key has
-	// shape and fit are known once the table is prepared.
-	shape *database.Shape
-	fit   keyFit
+	// shape, fit and method are known once the table is prepared.
+	shape  *database.Shape
+	fit    keyFit
+	method method
 	// mismatch says why the table does not suit an implied operation. Such a layout is not prepared, and writes nothing.
 	mismatch string
 	// anySpelling is set in the copies that inAnySpelling makes.
@@ -40,6 +41,7 @@ type field struct {
 	name      string
 	column    database.Column // has only a name until the table is prepared
 	precision database.Precision
+	convert   func(any) (any, error) // turns a value into a parameter for the column
 	schema    *connect.Schema
 	value     func(*connect.Record) any
 }
@@ -102,15 +104,16 @@ func newLayout(db *database.DB, o *sinkOptions, c change) (l *layout, err error)
 	return l, nil
 }
 
-// rowOf returns the parameters for a record. If values are unavailable, the row has a layout of its own that leaves them alone.
-func (l *layout) rowOf(r *connect.Record, gaps unavailable.Gaps, rounded *rounding, found *differences) (row, error) {
+// rowOf returns the parameters for a record, which it appends to args. If values are unavailable, the row has a layout of its own
+// that leaves them alone.
+func (l *layout) rowOf(r *connect.Record, args []any, gaps unavailable.Gaps, rounded *rounding, found *differences) (row, error) {
 	if value, ok := r.Value.(*connect.Struct); ok {
 		if err := gaps.CheckNames(func() []string { return fieldNames(value.Schema) }); err != nil {
 			return row{}, badRecord{err}
 		}
 	}
 
-	result := row{layout: l, args: make([]any, 0, len(l.fields))}
+	result := row{layout: l, args: args}
 	for i := range l.fields {
 		f := &l.fields[i]
 		v := f.value(r)
@@ -134,9 +137,12 @@ func (l *layout) rowOf(r *connect.Record, gaps unavailable.Gaps, rounded *roundi
 		if _, inside := gaps.FindInside(v); inside {
 			return row{}, badRecord{unavailable.Error(f.name, "the sink cannot keep a part of a column")}
 		}
-		arg, err := l.db.Parameter(f.schema, v, f.column)
+		arg, err := f.convert(v)
 		if err != nil {
 			return row{}, badRecordf("column %s of table %s cannot hold field %s: %w", f.column.Name, l.table, f.name, err)
+		}
+		if i < l.keys {
+			arg = l.db.Argument(arg) // the sink compares keys as the database gets them
 		}
 		if f.precision.Cuts(arg) {
 			if err := rounded.handle(l, f); err != nil {

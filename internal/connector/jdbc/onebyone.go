@@ -27,7 +27,19 @@ func (w *writer) oneByOne(ctx context.Context, tx *sql.Tx, rows []row) error {
 		}
 	}
 
-	for _, r := range rows {
+	for len(rows) > 0 {
+		n, err := w.tryRun(ctx, tx, rows)
+		if err != nil {
+			return err
+		}
+		if n > 0 {
+			rows = rows[n:]
+			continue
+		}
+
+		r := rows[0]
+		rows = rows[1:]
+
 		reason, err := w.try(ctx, tx, r)
 		if err != nil {
 			return err
@@ -54,10 +66,22 @@ func mayReorder(rows []row) bool {
 // passOverConflicts writes the rows that it can, and returns those that still wait, in their order.
 func (w *writer) passOverConflicts(ctx context.Context, tx *sql.Tx, rows []row) ([]row, error) {
 	waiting := map[string][]int{}
-	for i, r := range rows {
+	for i := 0; i < len(rows); i++ {
+		r := rows[i]
 		if r.refusal != nil {
 			w.refuse(r, r.refusal)
 			continue
+		}
+
+		if len(waiting) == 0 {
+			n, err := w.tryRun(ctx, tx, rows[i:])
+			if err != nil {
+				return nil, err
+			}
+			if n > 0 {
+				i += n - 1
+				continue
+			}
 		}
 
 		// A change may overtake only those that it replaces. A row that leaves its key passes their values on.
@@ -84,29 +108,70 @@ func (w *writer) passOverConflicts(ctx context.Context, tx *sql.Tx, rows []row) 
 
 	var rest []row
 	for i, r := range rows {
-		if r.refusal == nil && slices.Contains(waiting[r.foldedIdentity()], i) {
+		if len(waiting) > 0 && r.refusal == nil && slices.Contains(waiting[r.foldedIdentity()], i) {
 			rest = append(rest, r)
 		}
 	}
 	return rest, nil
 }
 
-// try writes a row inside a savepoint, so that the transaction outlives a refusal.
+// tryRun inserts or upserts several of the first rows with one statement, and returns how many. If it returns 0, the first row has
+// to be tried on its own. A run is as long as the streak, so runs double after a bad row, and halve towards the next one.
+func (w *writer) tryRun(ctx context.Context, tx *sql.Tx, rows []row) (int, error) {
+	first := rows[0]
+	if first.refusal != nil || first.operation != opInsert && first.operation != opUpsert {
+		return 0, nil
+	}
+
+	// A foreign key is checked at the end of a statement, so the length of a run would decide whether a row finds its parent.
+	if slices.ContainsFunc(first.fields, func(f field) bool { return f.Related }) {
+		return 0, nil
+	}
+
+	for w.streak > 1 {
+		n := w.batchLength(rows[:min(len(rows), w.streak)])
+		if n == 1 {
+			break
+		}
+
+		switch reason, err := w.applyOrUndo(ctx, tx, rows[:n]); {
+		case err != nil:
+			return 0, first.wrap(err)
+		case reason == nil:
+			return n, nil
+		}
+	}
+	return 0, nil
+}
+
+// applyOrUndo writes rows inside a savepoint, so that the transaction outlives a refusal.
+func (w *writer) applyOrUndo(ctx context.Context, tx *sql.Tx, rows []row) (reason, err error) {
+	if _, err := tx.ExecContext(ctx, "SAVEPOINT attempt"); err != nil {
+		return nil, err
+	}
+
+	differences := len(w.differences)
+	w.streak += len(rows)
+	if err = w.apply(ctx, tx, rows); w.isBadRow(err) {
+		reason = rows[0].refusedFor(err)
+		w.differences = w.differences[:differences]
+		w.streak = len(rows) / 2
+		_, err = tx.ExecContext(ctx, "ROLLBACK TO SAVEPOINT attempt")
+	}
+
+	if err == nil {
+		_, err = tx.ExecContext(ctx, "RELEASE SAVEPOINT attempt")
+	}
+	return reason, err
+}
+
+// try writes one row, or returns the reason why it is bad.
 func (w *writer) try(ctx context.Context, tx *sql.Tx, r row) (reason, err error) {
 	if r.refusal != nil {
 		return r.refusal, nil
 	}
-	if _, err := tx.ExecContext(ctx, "SAVEPOINT one_row"); err != nil {
-		return nil, r.wrap(err)
-	}
 
-	if err = w.apply(ctx, tx, []row{r}); w.isBadRow(err) {
-		reason = r.refusedFor(err)
-		_, err = tx.ExecContext(ctx, "ROLLBACK TO SAVEPOINT one_row")
-	}
-	if err == nil {
-		_, err = tx.ExecContext(ctx, "RELEASE SAVEPOINT one_row")
-	}
+	reason, err = w.applyOrUndo(ctx, tx, []row{r})
 	if err != nil || !database.IsPolicyRefusal(reason) || w.checkedPolicies[r.layout] {
 		return reason, r.wrap(err)
 	}

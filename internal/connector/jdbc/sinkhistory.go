@@ -84,8 +84,14 @@ func (h *sinkHistory) commit(ctx context.Context, tx *sql.Tx, rows []row, commit
 
 func (h *sinkHistory) extend(rows []row, mark database.Mark) {
 	firsts := map[connect.TopicPartition]int64{}
-	for _, r := range rows {
-		at := r.record.Origin
+	var previous connect.Position
+	for i := range rows {
+		at := rows[i].record.Origin
+		if i > 0 && at.TopicPartition == previous.TopicPartition && at.Offset >= previous.Offset {
+			continue
+		}
+
+		previous = at
 		if first, seen := firsts[at.TopicPartition]; !seen || at.Offset < first {
 			firsts[at.TopicPartition] = at.Offset
 		}

@@ -30,11 +30,12 @@ type sinkTask struct {
 	rounding rounding
 	// topicKeys has the names in the last primary key of each topic.
 	topicKeys map[string][]string
-	// hadGaps is set if a record of the last batch had an unavailable value.
-	hadGaps bool
+	// hadGaps is set if a record of the last batch had an unavailable value, and everHadGaps if any record had one.
+	hadGaps, everHadGaps bool
 	// dependsOnOrder is set once the task has met a table that may refuse an old change.
 	dependsOnOrder bool
 	differences    *differences
+	batch          batch
 }
 
 func openSink(ctx context.Context, env connect.SinkEnv, o *sinkOptions) (connect.SinkTask, error) {
@@ -49,19 +50,31 @@ func openSink(ctx context.Context, env connect.SinkEnv, o *sinkOptions) (connect
 		return nil, errors.Join(err, db.Close())
 	}
 
+	if err := db.EnableBulk(ctx); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+
 	if o.defaults != nil {
 		o.defaults.Warn = env.Warn
 	}
 
 	found := &differences{env: env.Env}
-	maxRows := max(int(env.Config.Int("batch.size")), 1)
+	w := &writer{
+		db:       db,
+		history:  history,
+		maxRows:  max(int(env.Config.Int("batch.size")), 1),
+		reject:   env.Reject,
+		report:   found.add,
+		seenKeys: map[string]struct{}{},
+	}
+
 	return &sinkTask{
 		sinkOptions: o,
 		sinkHistory: history,
 		db:          db,
 		env:         env,
 		detector:    unavailable.NewDetector(env.Config),
-		writer:      &writer{db: db, history: history, maxRows: maxRows, reject: env.Reject, report: found.add},
+		writer:      w,
 		differences: found,
 		guard:       &positionGuard{db: db, env: env, ends: map[tablePartition]int64{}},
 		layouts:     map[layoutKey]*layout{},
@@ -100,8 +113,9 @@ func (t *sinkTask) Put(ctx context.Context, records []connect.Record) (err error
 }
 
 func (t *sinkTask) put(ctx context.Context, records []connect.Record) error {
+	defer t.batch.reset()
+
 	// MySQL commits when a table changes, so the tables are prepared first.
-	rows := make([]row, 0, len(records))
 	var skipped []ignored
 	t.hadGaps = false
 	for i := range records {
@@ -117,8 +131,11 @@ func (t *sinkTask) put(ctx context.Context, records []connect.Record) error {
 
 		r.record = &records[i]
 		t.hadGaps = t.hadGaps || r.whole != nil
-		rows = append(rows, r)
+		t.batch.rows = append(t.batch.rows, r)
 	}
+
+	rows := t.batch.rows
+	t.everHadGaps = t.everHadGaps || t.hadGaps
 
 	// An update is meant to change the row that another writer has stored.
 	if t.keyMode == keyFromPosition && t.insertMode != opUpdate {
@@ -142,11 +159,20 @@ func (t *sinkTask) put(ctx context.Context, records []connect.Record) error {
 // And the writer gets past an old change only if the later ones are in the same batch.
 func (t *sinkTask) NeedsCommit() bool { return t.hadGaps || t.dependsOnOrder }
 
+// WantsLargeBatches implements connect.BulkWriter. A task that needs commits does not, because after a crash it has to get
+// the records of its last batch in one batch again.
+func (t *sinkTask) WantsLargeBatches() bool { return !t.everHadGaps && !t.dependsOnOrder }
+
 // Close implements connect.SinkTask.
 func (t *sinkTask) Close() error { return t.db.Close() }
 
 // rowOf returns what a record writes. later is the rest of its batch.
 func (t *sinkTask) rowOf(ctx context.Context, r *connect.Record, later []connect.Record) (row, error) {
+	form := formOf(r)
+	if l := t.batch.lastLayout; l != nil && form == t.batch.lastForm {
+		return l.rowOf(r, t.batch.newArgs(len(l.fields)), t.detector.GapsOf(r), &t.rounding, t.differences)
+	}
+
 	c, err := t.changeOf(r)
 	if err != nil {
 		return row{}, err
@@ -165,6 +191,12 @@ func (t *sinkTask) rowOf(ctx context.Context, r *connect.Record, later []connect
 		return row{}, err
 	}
 
+	// The layout of any other record depends on its values too.
+	if c.event == nil && o.keyMode != keyFromHeaders && l.mismatch == "" {
+		t.batch.lastForm = form
+		t.batch.lastLayout = l
+	}
+
 	if l.mismatch != "" {
 		if !c.addsRow() {
 			return row{}, t.errMismatch(l, c)
@@ -175,7 +207,7 @@ func (t *sinkTask) rowOf(ctx context.Context, r *connect.Record, later []connect
 			return row{}, err
 		}
 	}
-	return l.rowOf(c.record, t.detector.GapsOf(r), &t.rounding, t.differences)
+	return l.rowOf(c.record, t.batch.newArgs(len(l.fields)), t.detector.GapsOf(r), &t.rounding, t.differences)
 }
 
 // layoutOf returns the layout for a change, and prepares its table unless the layout has a mismatch.

@@ -30,7 +30,7 @@ func newStatement(l *layout) *statement {
 	return s
 }
 
-// execute writes rows that have one layout with one statement. For an update or a delete, it returns how many rows of
+// execute updates or deletes rows that have one layout with one statement, or empties their table. It returns how many rows of
 // the table it has found.
 func execute(ctx context.Context, tx *sql.Tx, rows []row) (int64, error) {
 	l := rows[0].layout
@@ -47,8 +47,6 @@ func execute(ctx context.Context, tx *sql.Tx, rows []row) (int64, error) {
 			return countRows(ctx, tx, rows, (*statement).ownRow)
 		}
 		s.update(table, rows[0])
-	default:
-		s.insert(table, rows)
 	}
 
 	result, err := tx.ExecContext(ctx, s.String(), s.args...)
@@ -101,7 +99,8 @@ func (s *statement) update(table string, r row) {
 	s.ownRow(r)
 }
 
-func (s *statement) insert(table string, rows []row) {
+// insert writes an insert or an upsert, and calls writeRows for the source of its rows.
+func (s *statement) insert(writeRows func()) {
 	var inserted, updated []string
 	overriding := ""
 	for i, f := range s.fields {
@@ -117,8 +116,8 @@ func (s *statement) insert(table string, rows []row) {
 	}
 
 	s.verb("INSERT")
-	s.WriteString(" INTO " + table + " (" + strings.Join(inserted, ", ") + ")" + overriding + " VALUES ")
-	s.each(rows, ", ", (*statement).values)
+	s.WriteString(" INTO " + s.db.QuoteTable(s.table) + " (" + strings.Join(inserted, ", ") + ")" + overriding)
+	writeRows()
 
 	switch {
 	case s.operation != opUpsert:
@@ -217,7 +216,7 @@ func (s *statement) equal(r row, i int) {
 }
 
 func (s *statement) bind(arg any) {
-	s.args = append(s.args, arg)
+	s.args = append(s.args, s.db.Argument(arg))
 	s.WriteString(s.db.Placeholder(len(s.args)))
 }
 

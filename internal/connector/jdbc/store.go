@@ -18,7 +18,9 @@ func (w *writer) store(ctx context.Context, tx *sql.Tx, rows []row) (err error) 
 		err = w.update(ctx, tx, rows[0])
 	case opDelete:
 		err = w.delete(ctx, tx, rows)
-	default:
+	case opInsert:
+		err = insertRows(ctx, tx, rows)
+	case opTruncate:
 		_, err = execute(ctx, tx, rows)
 	}
 
@@ -34,7 +36,7 @@ func (w *writer) upsert(ctx context.Context, tx *sql.Tx, rows []row) error {
 		return w.updateOrInsert(ctx, tx, rows)
 	}
 
-	switch _, err := execute(ctx, tx, rows); {
+	switch err := insertRows(ctx, tx, rows); {
 	case err == nil:
 	case l.guardsUpsert() && database.IsGuardError(err):
 		return l.errCollision()
@@ -81,7 +83,7 @@ func (w *writer) updateOrInsert(ctx context.Context, tx *sql.Tx, rows []row) err
 	for _, r := range rows {
 		found, err := w.changeRow(r.as(opUpdate)[0], func(r row) (int64, error) { return updateRow(ctx, tx, r) })
 		if err == nil && found == 0 {
-			_, err = execute(ctx, tx, r.as(opInsert))
+			err = insertRows(ctx, tx, r.as(opInsert))
 		}
 		if err != nil {
 			return err
@@ -90,7 +92,7 @@ func (w *writer) updateOrInsert(ctx context.Context, tx *sql.Tx, rows []row) err
 	return nil
 }
 
-// as returns the row with another operation, as an argument for execute.
+// as returns the row with another operation, as an argument for a statement.
 func (r row) as(operation string) []row {
 	r.layout = new(*r.layout)
 	r.operation = operation

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// maxParameters keeps a statement within the limit of every database. Larger ones are no faster.
+	// maxParameters keeps a statement with VALUES within the limit of every database. Larger ones are no faster.
 	maxParameters = 2000
 	// maxDeletes keeps a DELETE within SQLite's limit on the depth of an expression.
 	maxDeletes = 200
@@ -42,11 +42,15 @@ type writer struct {
 	reject  func(connect.Record, error) error
 	report  func(difference)
 	moves   unavailable.Moves[storedRow]
+	// seenKeys is empty outside batchLength, which reuses it.
+	seenKeys map[string]struct{}
 
 	// What the open transaction has found. It counts only if that is the one to be committed.
 	refused         []row
 	differences     []difference
 	checkedPolicies map[*layout]bool
+	// streak is about how many rows were good since the last bad one.
+	streak int
 }
 
 // The reasons to write a batch in another way.
@@ -79,7 +83,19 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 	return err
 }
 
-func (w *writer) transact(ctx context.Context, rows []row, write func(context.Context, *sql.Tx, []row) error) error {
+// strategy writes a batch within a transaction.
+type strategy func(context.Context, *sql.Tx, []row) error
+
+// transact repeats a transaction at most once for each layout, because each can change its method only once.
+func (w *writer) transact(ctx context.Context, rows []row, write strategy) error {
+	for {
+		if err := w.transactOnce(ctx, rows, write); !errors.Is(err, errBulkRefused) {
+			return err
+		}
+	}
+}
+
+func (w *writer) transactOnce(ctx context.Context, rows []row, write strategy) error {
 	tx, err := w.db.BeginWrite(ctx)
 	if err != nil {
 		return w.db.Wrap("begin a transaction", err)
@@ -97,6 +113,7 @@ func (w *writer) transact(ctx context.Context, rows []row, write func(context.Co
 	w.refused = nil
 	w.differences = nil
 	w.checkedPolicies = nil
+	w.streak = 0
 	return err
 }
 
@@ -191,7 +208,11 @@ func (l *layout) wrap(err error) error {
 // batchLength returns how many of the first rows one statement can write. PostgreSQL refuses an upsert that has a key twice.
 func (w *writer) batchLength(rows []row) int {
 	l := rows[0].layout
-	limit := min(len(rows), w.maxRows, max(maxParameters/max(len(l.fields), 1), 1))
+	limit := min(len(rows), w.maxRows)
+	if l.method == withValues {
+		limit = min(limit, max(maxParameters/max(len(l.fields), 1), 1))
+	}
+
 	switch l.operation {
 	case opUpdate, opTruncate:
 		return 1
@@ -201,17 +222,19 @@ func (w *writer) batchLength(rows []row) int {
 		}
 		limit = min(limit, maxDeletes)
 	}
-	seen, size := map[string]bool{}, 0
-	for n, r := range rows[:limit] {
-		if r.layout != l || size > statementBytes || n > 0 && r.leavesKey() {
+
+	defer clear(w.seenKeys)
+	size := 0
+	for n := range limit {
+		r := &rows[n]
+		if r.layout != l || r.refusal != nil || size > statementBytes || n > 0 && r.leavesKey() {
 			return n
 		}
 		if l.operation == opUpsert {
-			key := fmt.Sprintln(r.args[:l.keys]...)
-			if seen[key] {
+			w.seenKeys[r.keyText()] = struct{}{}
+			if len(w.seenKeys) <= n {
 				return n
 			}
-			seen[key] = true
 		}
 		for _, arg := range r.args {
 			text, _ := arg.(string)
@@ -220,4 +243,18 @@ func (w *writer) batchLength(rows []row) int {
 		}
 	}
 	return limit
+}
+
+// keyText is the same for the rows of one layout that have the same key.
+func (r *row) keyText() string {
+	if text, ok := r.args[0].(string); ok && r.keys == 1 {
+		return text
+	}
+
+	var buffer [128]byte
+	text := buffer[:0]
+	for _, arg := range r.args[:r.keys] {
+		text = append(database.AppendCopyField(text, arg), '\t')
+	}
+	return string(text)
 }
