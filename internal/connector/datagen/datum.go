@@ -10,6 +10,9 @@ import (
 // maxDatumBytes limits a record. Each element of a collection counts as at least one byte.
 const maxDatumBytes = 16 << 20
 
+// usualDatumBytes limits the room that a record gets in advance.
+const usualDatumBytes = 1 << 10
+
 var errTooLarge = errors.New("it has more than 16 MiB; lower the lengths in the schema's arg.properties")
 
 // datum is a value in Avro's binary encoding while it is generated.
@@ -34,7 +37,7 @@ func newDatum(first int64) *datum {
 func (d *datum) begin(seed int64, task int, number int64) {
 	d.source.Seed(uint64(seed), uint64(task))
 	d.source.Seed(d.Uint64(), uint64(number))
-	d.bytes = nil // the previous value may refer to them
+	d.bytes = make([]byte, 0, min(len(d.bytes), usualDatumBytes)) // the previous value may refer to the old ones
 	d.elements = 0
 }
 

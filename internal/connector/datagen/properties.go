@@ -172,14 +172,35 @@ func (p properties) iteration(lowest, highest *big.Rat) (func(uses int64) *big.R
 	}
 
 	skipped := new(big.Rat).Sub(cmp.Or(members["initial"], start), start)
-	return func(uses int64) *big.Rat {
-		distance := new(big.Rat).SetInt64(uses)
-		distance.Mul(distance, step).Add(distance, skipped)
-
-		periods := new(big.Rat).Quo(distance, period)
-		periods.SetInt(floor(periods))
-		return distance.Sub(distance, periods.Mul(periods, period)).Add(distance, start)
-	}, nil
+	return cycle(start, step, skipped, period), nil
 }
 
-func floor(r *big.Rat) *big.Int { return new(big.Int).Div(r.Num(), r.Denom()) }
+// cycle returns a function for start + (uses×step + skipped) mod period, where the remainder has the sign of the period. It
+// computes with multiples of a common unit, because each operation on fractions would reduce its result.
+func cycle(start, step, skipped, period *big.Rat) func(uses int64) *big.Rat {
+	denominator := big.NewInt(1)
+	for _, r := range []*big.Rat{start, step, skipped, period} {
+		denominator.Mul(denominator, r.Denom())
+	}
+
+	inUnits := func(r *big.Rat) *big.Int { return floor(new(big.Rat).Mul(r, new(big.Rat).SetInt(denominator))) }
+	first, stride, offset, length := inUnits(start), inUnits(step), inUnits(skipped), inUnits(period)
+
+	return func(uses int64) *big.Rat {
+		n := big.NewInt(uses)
+		n.Mul(n, stride).Add(n, offset).Mod(n, length)
+		if length.Sign() < 0 && n.Sign() > 0 {
+			n.Add(n, length)
+		}
+
+		return new(big.Rat).SetFrac(n.Add(n, first), denominator)
+	}
+}
+
+// floor may return a part of r.
+func floor(r *big.Rat) *big.Int {
+	if r.IsInt() {
+		return r.Num()
+	}
+	return new(big.Int).Div(r.Num(), r.Denom())
+}

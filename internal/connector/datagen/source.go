@@ -26,7 +26,7 @@ const (
 	iterationField  = "current.iteration"
 	seedField       = "random.seed"
 
-	maxBatchRecords = 1000
+	maxBatchRecords = 10_000
 	maxBatchBytes   = 1 << 20
 	// maxCatchUp is how much of a pause, as in an outage, is made up for with records.
 	maxCatchUp = time.Second
