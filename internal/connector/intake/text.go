@@ -1,8 +1,6 @@
 package intake
 
 import (
-	"bytes"
-	"encoding/json"
 	"strings"
 	"unicode/utf8"
 
@@ -27,17 +25,6 @@ func DefaultToStrings(properties map[string]string) (warnings []string) {
 		}
 	}
 	return nil
-}
-
-// JSON returns a value as JSON, in which <, > and & stay as they are. It panics if JSON cannot hold the value.
-func JSON(value any) string {
-	var text bytes.Buffer
-	encoder := json.NewEncoder(&text)
-	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(value); err != nil {
-		panic("intake: " + err.Error())
-	}
-	return string(bytes.TrimSuffix(text.Bytes(), []byte("\n")))
 }
 
 // Repair replaces each byte that is not UTF-8 with the character of the same number, as in Latin-1, so that nothing is lost.
