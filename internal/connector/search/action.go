@@ -73,6 +73,7 @@ type builder struct {
 	compactMaps     bool
 	versionHeader   string
 	timestampFields []string
+	buffer          *[]byte // for the results of source
 }
 
 func newBuilder(c connect.Config, o options) builder {
@@ -87,6 +88,7 @@ func newBuilder(c connect.Config, o options) builder {
 		compactMaps:     c.Bool("compact.map.entries"),
 		versionHeader:   c.String("external.version.header"),
 		timestampFields: c.List("data.stream.timestamp.field"),
+		buffer:          new([]byte),
 	}
 }
 
@@ -116,16 +118,22 @@ func (b builder) build(r connect.Record, restore connect.Restore) (a action, err
 		// With "external", a record that is sent again after a crash would conflict with itself.
 		meta.Version, meta.VersionType = &version, "external_gte"
 	}
-	line, err := json.Marshal(meta)
-	if a.lines = fmt.Appendf(nil, "{%q:%s}\n", a.op, line); err != nil || a.op == opDelete {
+	line, err := json.Marshal(&meta)
+	if err != nil {
 		return a, err
 	}
-	source, err := b.source(&a)
-	if a.op == opUpdate {
-		// A new document would lack the values that were left out.
-		source = fmt.Appendf(nil, `{"doc":%s,"doc_as_upsert":%t}`, source, a.gaps == nil)
+
+	var source []byte
+	if a.op != opDelete {
+		source, err = b.source(&a)
+		if a.op == opUpdate {
+			// A new document would lack the values that were left out.
+			source = fmt.Appendf(nil, `{"doc":%s,"doc_as_upsert":%t}`, source, a.gaps == nil)
+		}
+		source = append(source, '\n')
 	}
-	a.lines = append(append(a.lines, source...), '\n')
+
+	a.lines = slices.Concat([]byte(`{"`), []byte(a.op), []byte(`":`), line, []byte("}\n"), source)
 	return a, err
 }
 
@@ -166,7 +174,7 @@ func (b builder) version(r connect.Record, restore connect.Restore) (int64, erro
 	return 0, fmt.Errorf("the header %s must hold the document's version, a whole number from 0", b.versionHeader)
 }
 
-// source returns a record's value as a JSON object on one line.
+// source returns a record's value as a JSON object on one line. It is valid until the next call.
 func (b builder) source(a *action) (source []byte, err error) {
 	r := a.record
 	switch r.Value.(type) {
@@ -178,9 +186,10 @@ func (b builder) source(a *action) (source []byte, err error) {
 		}
 	default:
 		encoder := connectjson.Encoder{NumericDecimals: true, EntryObjects: true, EntriesOnly: !b.compactMaps && b.usesSchema(r.Topic)}
-		if source, err = encoder.Append(nil, r.ValueSchema, r.Value); err != nil {
+		if source, err = encoder.Append((*b.buffer)[:0], r.ValueSchema, r.Value); err != nil {
 			return nil, err
 		}
+		*b.buffer = source
 	}
 	if !bytes.HasPrefix(source, []byte("{")) {
 		return nil, errors.New("the value must be a struct, a map or the text of a JSON object; the transform HoistField wraps other values")

@@ -59,7 +59,7 @@ func openTask(env connect.SinkEnv, o options) (connect.SinkTask, error) {
 func (t *task) Put(ctx context.Context, records []connect.Record) error {
 	t.hadGaps = false
 	return t.ledger.Put(records, func(pending []connect.Record) error {
-		var rows []connect.Record
+		rows := make([]connect.Record, 0, len(pending))
 		for _, r := range pending {
 			// The task may stop at a truncation, and the operator then expects all earlier rows in the index.
 			if isTruncation(r) {
@@ -186,10 +186,12 @@ func (t *task) bulkLength(actions []action) (n int) {
 
 // send makes one bulk request. If the server refuses it as a whole, it sends halves to find the action to blame.
 func (t *task) send(ctx context.Context, actions []action) error {
-	var body []byte
-	for _, a := range actions {
-		body = append(body, a.lines...)
+	lines := make([][]byte, len(actions))
+	for i := range actions {
+		lines[i] = actions[i].lines
 	}
+
+	body := slices.Concat(lines...)
 	resp, err := t.server.do(ctx, http.MethodPost, bulkPath, body)
 	if err != nil {
 		return err
