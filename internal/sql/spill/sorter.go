@@ -76,7 +76,9 @@ func (s *Sorter) keep(entry []byte) error {
 	s.count++
 	s.widest = max(s.widest, len(entry))
 
-	return s.memory.Add(allocated + itemBytes)
+	// Allocating the items starts a collection when the most is in use, and the heap may then grow to twice that. The extra
+	// quarter keeps this within the budget.
+	return s.memory.Add(allocated + allocated/4 + itemBytes)
 }
 
 // Cutoff returns nil, or a row after which no row is needed. The row never changes.
