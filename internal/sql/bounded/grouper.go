@@ -5,8 +5,9 @@ import (
 	"github.com/klamm/klamm/internal/sql/types"
 )
 
-// groupBytes is the memory of a group without its values.
-const groupBytes = 96
+// groupBytes is the memory of a group without its values. It includes the pointer to the group in a slice that grows, and
+// what the allocator rounds up.
+const groupBytes = 144
 
 // group is a key, in one window if there are any, with the states of its aggregates.
 type group struct {
