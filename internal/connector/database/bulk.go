@@ -18,11 +18,12 @@ const (
 	isRealPostgres = `SELECT version() LIKE 'PostgreSQL %' AND current_setting('server_version_num')::int >= 110000
 		AND to_regproc('pg_catalog.pg_control_system') IS NOT NULL`
 
-	// acceptsCopy is true if COPY writes to table t as INSERT does. It ignores rules, and fails with row-level security and for
-	// most views.
-	acceptsCopy = `(SELECT relkind IN ('r', 'p') AND NOT relhasrules AND NOT relrowsecurity FROM pg_class WHERE oid = t)`
+	// bulkTable returns the fields of BulkShape for table t. COPY ignores rules, and fails with row-level security and for most
+	// views.
+	bulkTable = `(SELECT relkind IN ('r', 'p') AND NOT relhasrules AND NOT relrowsecurity FROM pg_class WHERE oid = t),
+		EXISTS (SELECT FROM pg_trigger WHERE tgrelid = t AND tgtype & 17 = 16)` // for an update, and not for each row
 
-	// bulkQuery returns a column's name, the fields of its BulkTraits, and acceptsCopy.
+	// bulkQuery returns a column's name, the fields of its BulkTraits, and bulkTable.
 	//
 	// An array holds each type except another array, which passes through text. Its cast has no length, so that the assignment
 	// to the column refuses a long value, which a cast would cut.
@@ -32,10 +33,18 @@ const (
 			CASE WHEN y.typarray <> 0 THEN y.typdelim::text ELSE ',' END,
 			y.typtype = 'd',
 			atttypmod <> -1 AND y.oid IN ('interval'::regtype, 'interval[]'::regtype),
-			` + acceptsCopy + `
+			` + bulkTable + `
 		FROM ` + postgresTable + ` t JOIN pg_attribute ON attrelid = t JOIN pg_type y ON y.oid = atttypid
 		WHERE attnum > 0 AND NOT attisdropped`
 )
+
+// BulkShape says which of PostgreSQL's statements for many rows suit a table. It is zero without [DB.EnableBulk].
+type BulkShape struct {
+	// AcceptsCopy is set if COPY writes to the table as INSERT does.
+	AcceptsCopy bool
+	// WatchesUpdates is set if a trigger fires for each upsert, even for one that only adds rows.
+	WatchesUpdates bool
+}
 
 // BulkTraits say how PostgreSQL's statements for many rows fill a column. They are zero without [DB.EnableBulk].
 type BulkTraits struct {
@@ -55,7 +64,7 @@ func (b *BulkTraits) HasArray() bool { return b.cast != "" }
 // Unnest returns an expression that has a row for each element of an array. Several of them in a SELECT advance together.
 func (b *BulkTraits) Unnest(placeholder string) string { return "unnest(" + placeholder + b.cast }
 
-// EnableBulk makes [DB.Describe] fill [Shape.AcceptsCopy] and [Traits.Bulk], if the server is PostgreSQL itself.
+// EnableBulk makes [DB.Describe] fill [Shape.Bulk] and [Traits.Bulk], if the server is PostgreSQL itself.
 func (db *DB) EnableBulk(ctx context.Context) error {
 	if db.Name != "PostgreSQL" {
 		return nil
@@ -74,7 +83,7 @@ func (db *DB) EnableBulk(ctx context.Context) error {
 
 	if err == nil && isReal {
 		db.writesInBulk = true
-		db.keys.versionQuery = postgresVersionQuery(", " + acceptsCopy)
+		db.keys.versionQuery = postgresVersionQuery(", " + bulkTable)
 	}
 	return nil
 }
@@ -83,7 +92,7 @@ func (db *DB) describeBulk(ctx context.Context, q Querier, t Table, s *Shape) er
 	return eachRow(ctx, q, bulkQuery, []any{t.Schema, t.Name}, func(rows *sql.Rows) error {
 		var name string
 		var b BulkTraits
-		err := rows.Scan(&name, &b.cast, &b.delimiter, &b.Domain, &b.CopyDiffers, &s.AcceptsCopy)
+		err := rows.Scan(&name, &b.cast, &b.delimiter, &b.Domain, &b.CopyDiffers, &s.Bulk.AcceptsCopy, &s.Bulk.WatchesUpdates)
 
 		traits := s.Traits[name]
 		traits.Bulk = b

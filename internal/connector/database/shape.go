@@ -20,8 +20,8 @@ type Shape struct {
 	Keys []UniqueKey
 	// ResolvesConflicts is set if a constraint may replace or ignore a row instead of refusing it, as SQLite's can.
 	ResolvesConflicts bool
-	// AcceptsCopy is set if COPY writes to the table as INSERT does. It needs [DB.EnableBulk].
-	AcceptsCopy bool
+	// Bulk says how to write many rows with one statement.
+	Bulk BulkShape
 	// Version is the result of [DB.Version] from before the other fields were read.
 	Version string
 }

@@ -298,3 +298,63 @@ func TestRunsAroundBadRowsKeepTheOrderOfEachKey(t *testing.T) {
 		f.equal(f.rows("SELECT * FROM $T"), strings.Join(rows, " "))
 	})
 }
+
+func TestUpsertsAreCopiedUntilAKeyExists(t *testing.T) {
+	const size = 1000
+
+	for name, c := range map[string]struct {
+		setup    string
+		existing int // a key in the third batch
+		methods  string
+	}{
+		"in the sample":      {"SELECT", 2 * size, "unnest COPY unnest unnest"},
+		"outside the sample": {"SELECT", 2*size + 1, "unnest COPY unnest unnest"},
+		"with a trigger on updates": {
+			`CREATE FUNCTION $T_idle() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+			CREATE TRIGGER idle AFTER UPDATE ON $T EXECUTE FUNCTION $T_idle()`,
+			2 * size, "unnest unnest unnest unnest",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			eachPostgres(t, func(f *fixture) {
+				f.exec("CREATE TABLE $T (id int PRIMARY KEY, name text, other text)", c.setup,
+					fmt.Sprintf("INSERT INTO $T VALUES (%d, 'old', 'kept')", c.existing))
+				f.logStatements("$T")
+
+				task, err := jdbc.Sink{}.OpenSink(f.Context(), connect.SinkEnv{Env: f.env(jdbc.Sink{}, upserts...)})
+				if err != nil {
+					f.Fatal(err)
+				}
+				defer task.Close()
+
+				var methods []string
+				for batch := range 4 {
+					var records []connect.Record
+					for id := batch * size; id < (batch+1)*size; id++ {
+						records = append(records, f.record(person, id, fmt.Sprint("v", id)))
+					}
+
+					if err := task.Put(f.Context(), records); err != nil {
+						f.Fatal(err)
+					}
+					methods = append(methods, f.methods())
+				}
+
+				f.equal(strings.Join(methods, " "), c.methods)
+				f.equal(f.text("SELECT count(*) || max(other) FROM $T WHERE name = 'v' || id"), "4000kept")
+			})
+		})
+	}
+}
+
+func TestRowLevelSecurityChecksEachRowOfTheArrays(t *testing.T) {
+	eachPostgres(t, func(f *fixture) {
+		f.exec("CREATE TABLE $T (id int PRIMARY KEY, name text)", "CREATE ROLE $T_user", "GRANT SELECT, INSERT, UPDATE ON $T TO $T_user",
+			"ALTER TABLE $T ENABLE ROW LEVEL SECURITY", "CREATE POLICY small ON $T USING (id < 9)")
+		f.url += "&options=-c%20role%3D" + f.table + "_user"
+
+		f.putRejecting("[9]", nil, f.record(person, 1, "a"), f.record(person, 9, "b"), f.record(person, 2, "c"))
+		f.mustPut(upserts, f.record(person, 2, "d"), f.record(person, 3, "e"))
+		f.equal(f.contents(), "(1,a) (2,d) (3,e)")
+	})
+}

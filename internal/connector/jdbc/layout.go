@@ -22,6 +22,8 @@ type layout struct {
 	shape  *database.Shape
 	fit    keyFit
 	method method
+	// hasWritten is set once an insert or an upsert has succeeded.
+	hasWritten bool
 	// mismatch says why the table does not suit an implied operation. Such a layout is not prepared, and writes nothing.
 	mismatch string
 	// anySpelling is set in the copies that inAnySpelling makes.

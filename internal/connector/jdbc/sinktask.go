@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/database"
@@ -60,12 +61,16 @@ func openSink(ctx context.Context, env connect.SinkEnv, o *sinkOptions) (connect
 
 	found := &differences{env: env.Env}
 	w := &writer{
-		db:       db,
-		history:  history,
-		maxRows:  max(int(env.Config.Int("batch.size")), 1),
-		reject:   env.Reject,
-		report:   found.add,
-		seenKeys: map[string]struct{}{},
+		db:          db,
+		history:     history,
+		maxRows:     max(int(env.Config.Int("batch.size")), 1),
+		reject:      env.Reject,
+		report:      found.add,
+		seenKeys:    map[string]struct{}{},
+		maxBulkRows: math.MaxInt,
+	}
+	if env.Config.IsSet("batch.size") {
+		w.maxBulkRows = w.maxRows
 	}
 
 	return &sinkTask{

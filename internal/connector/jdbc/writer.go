@@ -38,10 +38,11 @@ type row struct {
 type writer struct {
 	db      *database.DB
 	history *sinkHistory
-	maxRows int
-	reject  func(connect.Record, error) error
-	report  func(difference)
-	moves   unavailable.Moves[storedRow]
+	// maxRows limits a statement with VALUES, and maxBulkRows any other.
+	maxRows, maxBulkRows int
+	reject               func(connect.Record, error) error
+	report               func(difference)
+	moves                unavailable.Moves[storedRow]
 	// seenKeys is empty outside batchLength, which reuses it.
 	seenKeys map[string]struct{}
 
@@ -208,9 +209,9 @@ func (l *layout) wrap(err error) error {
 // batchLength returns how many of the first rows one statement can write. PostgreSQL refuses an upsert that has a key twice.
 func (w *writer) batchLength(rows []row) int {
 	l := rows[0].layout
-	limit := min(len(rows), w.maxRows)
+	limit := min(len(rows), w.maxBulkRows)
 	if l.method == withValues {
-		limit = min(limit, max(maxParameters/max(len(l.fields), 1), 1))
+		limit = min(limit, w.maxRows, max(maxParameters/max(len(l.fields), 1), 1))
 	}
 
 	switch l.operation {
