@@ -123,7 +123,8 @@ func (l *layout) rowOf(r *connect.Record, args []any, gaps unavailable.Gaps, rou
 			v = l.options.defaults.For(connect.Field{Name: f.name, Schema: f.schema})
 		}
 
-		switch missing := gaps.Has(f.name, v); {
+		isClear := gaps.IsClear(v)
+		switch missing := !isClear && gaps.Has(f.name, v); {
 		case v == nil && i < l.keys:
 			return row{}, badRecordf("field %s of its primary key is null", f.name)
 		case missing && i >= l.keys && f.Generated:
@@ -136,9 +137,12 @@ func (l *layout) rowOf(r *connect.Record, args []any, gaps unavailable.Gaps, rou
 			continue
 		}
 
-		if _, inside := gaps.FindInside(v); inside {
-			return row{}, badRecord{unavailable.Error(f.name, "the sink cannot keep a part of a column")}
+		if !isClear {
+			if _, inside := gaps.FindInside(v); inside {
+				return row{}, badRecord{unavailable.Error(f.name, "the sink cannot keep a part of a column")}
+			}
 		}
+
 		arg, err := f.convert(v)
 		if err != nil {
 			return row{}, badRecordf("column %s of table %s cannot hold field %s: %w", f.column.Name, l.table, f.name, err)

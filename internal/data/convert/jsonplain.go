@@ -34,10 +34,16 @@ type plainReader struct {
 	text    string // a copy of the scanner's data, which the strings share
 	// members is the size of the last record's outermost object.
 	members int
-	// indexes has the index of each field by its name, for the structs whose members have left their order.
-	indexes mapping.Cache[*connect.Schema, map[string]int]
+	names   mapping.Cache[*connect.Schema, *fieldNames]
 	// extra has the names of the members that the open structs have no field for.
 	extra []string
+}
+
+// fieldNames finds the fields of a struct.
+type fieldNames struct {
+	indexes map[string]int
+	// keys has each name as most writers spell it, with its quotes and its colon.
+	keys []string
 }
 
 // read returns the value of a text. Its schema may be nil.
@@ -68,6 +74,11 @@ func (r *plainReader) value(name string, s *connect.Schema) any {
 			return token.Text
 		}
 	case first != '{' && first != '[':
+		if s == nil || s.Type == connect.TypeInt64 && s.Name == "" {
+			if n, ok := r.count(first); ok {
+				return n
+			}
+		}
 		r.literal(first, &token)
 	case first == '{' && s == nil:
 		return r.object(nil)
@@ -95,6 +106,19 @@ func (r *plainReader) convert(name string, s *connect.Schema, token *jsontree.Va
 		r.scanner.Fail(err)
 	}
 	return v
+}
+
+// count reads the most common kind of number, which has only digits.
+func (r *plainReader) count(first byte) (int64, bool) {
+	if first < '1' || first > '9' {
+		return 0, false
+	}
+
+	n, end := jsonscan.WholeNumber(r.scanner.Data, r.scanner.Pos)
+	if end >= 0 {
+		r.scanner.Pos = end
+	}
+	return n, end >= 0
 }
 
 func (r *plainReader) literal(first byte, token *jsontree.Value) {
@@ -163,21 +187,14 @@ type missingMember struct{}
 
 func (r *plainReader) structure(s *connect.Schema) *connect.Struct {
 	v := connect.NewStruct(s)
+	names := r.namesOf(s)
 	firstExtra := len(r.extra)
 
 	// Most writers keep the order of the schema. The fields from next on have had no member yet.
 	next := 0
 	for i := 0; r.scanner.More(i, '}'); i++ {
-		name := r.string()
-		r.scanner.Colon()
-
-		at, isField := next, true
-		if next == len(s.Fields) || s.Fields[next].Name != name {
-			at, isField = r.indexesOf(s)[name]
-		}
-
+		at, isField := r.field(names, next)
 		if !isField {
-			r.extra = append(r.extra, name)
 			r.value("", nil)
 			continue
 		}
@@ -189,7 +206,7 @@ func (r *plainReader) structure(s *connect.Schema) *connect.Struct {
 			v.Values[next] = missingMember{}
 		}
 		next = max(next, at+1)
-		v.Values[at] = r.value(name, s.Fields[at].Schema)
+		v.Values[at] = r.value(s.Fields[at].Name, s.Fields[at].Schema)
 	}
 
 	for i := range s.Fields {
@@ -202,19 +219,38 @@ func (r *plainReader) structure(s *connect.Schema) *connect.Struct {
 	return v
 }
 
-func (r *plainReader) indexesOf(s *connect.Schema) map[string]int {
-	if r.indexes == nil {
-		r.indexes = mapping.Cache[*connect.Schema, map[string]int]{}
+// field reads the name of a member, and returns the index of its field. If there is none, it adds the name to r.extra.
+func (r *plainReader) field(names *fieldNames, expected int) (index int, isField bool) {
+	r.scanner.Peek()
+	if expected < len(names.keys) && strings.HasPrefix(r.text[r.scanner.Pos:], names.keys[expected]) {
+		r.scanner.Pos += len(names.keys[expected])
+		return expected, true
 	}
 
-	indexes, _ := r.indexes.Get(s, func() (map[string]int, error) {
-		indexes := make(map[string]int, len(s.Fields))
+	name := r.string()
+	r.scanner.Colon()
+
+	index, isField = names.indexes[name]
+	if !isField {
+		r.extra = append(r.extra, name)
+	}
+	return index, isField
+}
+
+func (r *plainReader) namesOf(s *connect.Schema) *fieldNames {
+	if r.names == nil {
+		r.names = mapping.Cache[*connect.Schema, *fieldNames]{}
+	}
+
+	names, _ := r.names.Get(s, func() (*fieldNames, error) {
+		names := &fieldNames{indexes: map[string]int{}}
 		for i, f := range s.Fields {
-			indexes[f.Name] = i
+			names.indexes[f.Name] = i
+			names.keys = append(names.keys, string(jsontree.AppendString(nil, f.Name))+":")
 		}
-		return indexes, nil
+		return names, nil
 	})
-	return indexes
+	return names
 }
 
 // endExtra checks that the extra members of a struct have different names, and forgets them.

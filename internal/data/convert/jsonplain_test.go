@@ -58,6 +58,7 @@ func TestAnExactCodecRoundsNoNumber(t *testing.T) {
 // orderSchema has each kind of schema, and defaults.
 const orderSchema = `{"type":"struct","fields":[
 	{"field":"id","type":"int16"},
+	{"field":"n","type":"int64","optional":true},
 	{"field":"name","type":"string","optional":true,"default":"none"},
 	{"field":"price","type":"bytes","optional":true,"name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"2"}},
 	{"field":"weight","type":"float","default":1.5},
@@ -72,6 +73,7 @@ func FuzzThePlainReaderAgreesWithTheTreeOnASchema(f *testing.F) {
 		`"price":"AQI="`, `"weight":"NaN"`, `"weight":null`, `"items":[{"b":"AA==","a":true},{},{"c":1}]`, `"items":{}`,
 		`"items":[{"a":true,"a":true}]`, `"tags":{"a":1,"b":null}`, `"tags":{"a":1,"a":1}`, `"tags":[["a",1]]`, `"counts":[[1,"a"]]`,
 		`"counts":[{"key":1,"key":2}]`, `"x":{"y":[1e999]}`, `"x":1`, `"y":{"a":1,"a":2}`, `"z":[ ]`,
+		`"n":12`, `"n" : 1.0`, `"n":01`, `"n":9223372036854775807`, `"n":9223372036854775808`, ` "n":1e1`,
 	}
 
 	random := rand.New(rand.NewPCG(1, 1))

@@ -25,6 +25,26 @@ type Gaps struct {
 	captured bool
 }
 
+// IsClear reports whether a value certainly is and contains no gap. It is quick, and false for what it would have to search.
+func (g *Gaps) IsClear(value any) bool {
+	if len(g.fields) > 0 {
+		return false
+	}
+
+	switch v := value.(type) {
+	case nil, bool, int8, int16, int32, int64, float32, float64:
+		return true
+	case string:
+		for _, p := range g.placeholders {
+			if p.hasLength(len(v)) {
+				return false
+			}
+		}
+		return true
+	}
+	return false
+}
+
 // Has reports whether the value of a field is unavailable as a whole.
 func (g Gaps) Has(field string, value any) bool {
 	return g.matches(value) || slices.ContainsFunc(g.fields, func(column string) bool { return isFieldOf(field, column) })
@@ -183,7 +203,7 @@ func nameUUID(data []byte) string {
 func (p *placeholder) matches(value any) bool {
 	switch v := value.(type) {
 	case string:
-		return p.lengths&(1<<(len(v)%64)) != 0 && slices.Contains(p.texts, v)
+		return p.hasLength(len(v)) && slices.Contains(p.texts, v)
 	case []byte:
 		return p.isExactly(v)
 	case map[string]any: // hstore
@@ -193,6 +213,9 @@ func (p *placeholder) matches(value any) bool {
 	}
 	return false
 }
+
+// hasLength is false if no form of the placeholder has a length.
+func (p *placeholder) hasLength(n int) bool { return p.lengths&(1<<(uint(n)%64)) != 0 }
 
 func (p *placeholder) isExactly(data []byte) bool {
 	return slices.ContainsFunc(p.texts, func(text string) bool { return text == string(data) })
