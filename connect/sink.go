@@ -136,9 +136,10 @@ type CommitBarrier interface {
 
 // Flusher is a sink task that buffers records, and so decides which offsets may be committed.
 type Flusher interface {
-	// Flush is called about once a second, even without new records, and before the task loses partitions or stops. next holds, for
-	// each partition, the offset after the last record that the worker has handled, including those that it dropped. Flush writes
-	// what is due, and returns the offsets to commit: for each partition, the first offset that the target does not have yet.
+	// Flush is called about once a second, even without new records, at the end of a backlog, and before the task loses
+	// partitions or stops. next holds, for each partition, the offset after the last record that the worker has handled,
+	// including those that it dropped. Flush writes what is due, and returns the offsets to commit: for each partition, the
+	// first offset that the target does not have yet.
 	// A task with nothing buffered returns next. Partitions that it leaves out are not committed.
 	Flush(ctx context.Context, next map[TopicPartition]int64) (map[TopicPartition]int64, error)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -34,6 +35,53 @@ type poll struct {
 type outcome struct {
 	kept bool
 	err  error
+}
+
+// poll fills the current poll, and blocks rebalances until the loop allows them again.
+func (s *sink) poll(cl *kgo.Client, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(s.stop, timeout)
+	defer cancel()
+
+	s.mu.Lock()
+	isAhead := !s.ahead.isEmpty()
+	s.mu.Unlock()
+
+	if !isAhead {
+		s.current.fill(ctx, cl, s.batches.limit, &s.fetches.large)
+		return
+	}
+
+	// A poll whose context has ended returns no records. Like any other, it waits for a rebalance that is due, in which revoke
+	// drops the records that the task may no longer put. So a rebalance waits for one batch, and not for two.
+	cancel()
+	cl.PollRecords(ctx, 1)
+
+	s.mu.Lock()
+	s.current, s.ahead = s.ahead, s.current
+	s.mu.Unlock()
+}
+
+// readAhead takes the records that the consumer has already, and decodes them while the target stores the current poll.
+func (s *sink) readAhead(ctx context.Context, cl *kgo.Client) {
+	// An error may move the consumer to other offsets.
+	if len(s.current.records) == 0 || s.current.fetches.Err() != nil {
+		return
+	}
+
+	// Taking the last buffered record starts the next fetch, so the two polls have to fit the memory for one.
+	buffered := cl.BufferedFetchBytes()
+	if buffered == 0 || s.current.size()+buffered > s.fetches.share() {
+		return
+	}
+
+	var noWait context.Context
+	s.ahead.fill(noWait, cl, s.batches.limit, &s.fetches.large)
+	if s.ahead.isEmpty() {
+		s.ahead.reset()
+		return
+	}
+
+	s.ahead.decodeAhead(ctx, s.Spec)
 }
 
 // fill takes up to limit records, and waits for some until ctx ends. With a nil ctx, it does not wait. The poll must be empty.

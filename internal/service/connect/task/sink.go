@@ -22,8 +22,6 @@ import (
 )
 
 const (
-	// flushInterval is how often a connect.Flusher is called.
-	flushInterval = time.Second
 	// commitTimeout limits one commit. The next one repeats it.
 	commitTimeout = 10 * time.Second
 	// leaveTimeout limits leaving the group after the time for a graceful stop has run out.
@@ -165,13 +163,13 @@ func subscription(c *spec.Connector) []kgo.Opt {
 }
 
 func (s *sink) loop(cl *kgo.Client) error {
-	flushes := pacer{interval: flushInterval}
+	flushes := newFlushSchedule()
 	verifications := pacer{interval: verifyInterval}
 	commits := pacer{interval: s.Spec.Worker.Config.Millis("offset.flush.interval.ms")}
 	shareMemory := s.fetchLimiter(cl)
 	for s.stop.Err() == nil {
 		shareMemory()
-		s.poll(cl)
+		s.poll(cl, flushes.pollTimeout())
 		err := s.guarded(func() error {
 			// The decoder ends within the lock, so that a rebalance finds the poll ahead at rest.
 			decoding, cancel := context.WithCancel(s.work)
@@ -191,6 +189,7 @@ func (s *sink) loop(cl *kgo.Client) error {
 			}
 			eager, ok := s.task.(connect.EagerCommitter)
 			needsCommit := ok && eager.NeedsCommit()
+			flushes.observe(len(s.current.records), s.batches.limit)
 			if flushes.isDue() || needsCommit {
 				if err := flushes.run(s.flush); err != nil {
 					return err
@@ -207,52 +206,6 @@ func (s *sink) loop(cl *kgo.Client) error {
 		}
 	}
 	return nil
-}
-
-// poll fills the current poll, and blocks rebalances until the loop allows them again.
-func (s *sink) poll(cl *kgo.Client) {
-	ctx, cancel := context.WithTimeout(s.stop, flushInterval)
-	defer cancel()
-
-	s.mu.Lock()
-	isAhead := !s.ahead.isEmpty()
-	s.mu.Unlock()
-
-	if !isAhead {
-		s.current.fill(ctx, cl, s.batches.limit, &s.fetches.large)
-		return
-	}
-
-	// A poll whose context has ended returns no records. Like any other, it waits for a rebalance that is due, in which revoke
-	// drops the records that the task may no longer put. So a rebalance waits for one batch, and not for two.
-	cancel()
-	cl.PollRecords(ctx, 1)
-
-	s.mu.Lock()
-	s.current, s.ahead = s.ahead, s.current
-	s.mu.Unlock()
-}
-
-// readAhead takes the records that the consumer has already, and decodes them while the target stores the current poll.
-func (s *sink) readAhead(ctx context.Context, cl *kgo.Client) {
-	// An error may move the consumer to other offsets.
-	if len(s.current.records) == 0 || s.current.fetches.Err() != nil {
-		return
-	}
-
-	// Taking the last buffered record starts the next fetch, so the two polls have to fit the memory for one.
-	buffered := cl.BufferedFetchBytes()
-	if buffered == 0 || s.current.size()+buffered > s.fetches.share() {
-		return
-	}
-
-	s.ahead.fill(nil, cl, s.batches.limit, &s.fetches.large) //lint:ignore SA1012 the consumer does not wait without a context
-	if s.ahead.isEmpty() {
-		s.ahead.reset()
-		return
-	}
-
-	s.ahead.decodeAhead(ctx, s.Spec)
 }
 
 // guarded calls f with the lock, unless the task has failed. An error of f fails the task.
