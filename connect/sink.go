@@ -112,8 +112,9 @@ type BatchLimiter interface {
 	MaxBatch() int
 }
 
-// BulkWriter is a sink task that pays a high price for each call of Put, such as a transaction. While it has a backlog and Put
-// is quick, the worker lets its batches grow from 2,000 to 16,000 records. A [BatchLimiter] and max.poll.records prevent that.
+// BulkWriter is a sink task that pays a high price for each call of Put, such as a transaction. While it has a backlog
+// and Put is quick, the worker lets its batches grow from 2,000 to 16,000 records. A [BatchLimiter] and
+// max.poll.records prevent that.
 type BulkWriter interface {
 	// WantsLargeBatches reports whether batches may grow. The worker asks after each call of Put.
 	WantsLargeBatches() bool
@@ -137,10 +138,10 @@ type CommitBarrier interface {
 // Flusher is a sink task that buffers records, and so decides which offsets may be committed.
 type Flusher interface {
 	// Flush is called about once a second, even without new records, at the end of a backlog, and before the task loses
-	// partitions or stops. next holds, for each partition, the offset after the last record that the worker has handled,
-	// including those that it dropped. Flush writes what is due, and returns the offsets to commit: for each partition, the
-	// first offset that the target does not have yet.
-	// A task with nothing buffered returns next. Partitions that it leaves out are not committed.
+	// partitions or stops. next holds, for each partition, the offset after the last record that the worker has
+	// handled, including those that it dropped. Flush writes what is due, and returns the offsets to commit: for each
+	// partition, the first offset that the target does not have yet. A task with nothing buffered returns next.
+	// Partitions that it leaves out are not committed.
 	Flush(ctx context.Context, next map[TopicPartition]int64) (map[TopicPartition]int64, error)
 }
 

@@ -94,7 +94,7 @@ func (t *trial) minio() objectstore.Store {
 	return store
 }
 
-// icebergSink returns a side that keeps the input as a table in a directory. The time includes up to one commit interval.
+// icebergSink returns a side that keeps the input as a table in a directory.
 func icebergSink(flags string, want expectation) func(*trial) {
 	return func(t *trial) {
 		t.require(*tablesPython)

@@ -14,19 +14,20 @@ import (
 )
 
 const (
-	// isRealPostgres tells PostgreSQL from other products that speak its protocol. Version 11 has added arrays of domains.
+	// isRealPostgres tells PostgreSQL from other products that speak its protocol. Version 11 has added arrays of
+	// domains.
 	isRealPostgres = `SELECT version() LIKE 'PostgreSQL %' AND current_setting('server_version_num')::int >= 110000
 		AND to_regproc('pg_catalog.pg_control_system') IS NOT NULL`
 
-	// bulkTable returns the fields of BulkShape for table t. COPY ignores rules, and fails with row-level security and for most
-	// views.
+	// bulkTable returns the fields of BulkShape for table t. COPY ignores rules, and fails with row-level security and
+	// for most views.
 	bulkTable = `(SELECT relkind IN ('r', 'p') AND NOT relhasrules AND NOT relrowsecurity FROM pg_class WHERE oid = t),
 		EXISTS (SELECT FROM pg_trigger WHERE tgrelid = t AND tgtype & 17 = 16)` // for an update, and not for each row
 
 	// bulkQuery returns a column's name, the fields of its BulkTraits, and bulkTable.
 	//
-	// An array holds each type except another array, which passes through text. Its cast has no length, so that the assignment
-	// to the column refuses a long value, which a cast would cut.
+	// An array holds each type except another array, which passes through text. Its cast has no length, so that the
+	// assignment to the column refuses a long value, which a cast would cut.
 	bulkQuery = `SELECT attname,
 			CASE WHEN y.typarray <> 0 THEN '::' || format_type(y.typarray, -1) || ')'
 				WHEN y.typtype = 'b' AND y.typcategory = 'A' THEN '::text[])::' || format_type(y.oid, -1) ELSE '' END,
@@ -51,17 +52,19 @@ type BulkTraits struct {
 	// cast ends the call of unnest that turns an array into the column's values. It is empty if there is no such array.
 	cast      string
 	delimiter string
-	// Domain is set if the column's type may have constraints. Unlike INSERT, COPY skips them if it leaves the column out.
+	// Domain is set if the column's type may have constraints. Unlike INSERT, COPY skips them if it leaves the column
+	// out.
 	Domain bool
-	// CopyDiffers is set if COPY may read another value from a text than INSERT does. In a column of the type INTERVAL HOUR,
-	// "1" is an hour for COPY, and a second for INSERT.
+	// CopyDiffers is set if COPY may read another value from a text than INSERT does. In a column of the type INTERVAL
+	// HOUR, "1" is an hour for COPY, and a second for INSERT.
 	CopyDiffers bool
 }
 
 // HasArray reports whether [BulkTraits.Unnest] and [BulkTraits.AppendElement] can be used.
 func (b *BulkTraits) HasArray() bool { return b.cast != "" }
 
-// Unnest returns an expression that has a row for each element of an array. Several of them in a SELECT advance together.
+// Unnest returns an expression that has a row for each element of an array. Several of them in a SELECT advance
+// together.
 func (b *BulkTraits) Unnest(placeholder string) string { return "unnest(" + placeholder + b.cast }
 
 // EnableBulk makes [DB.Describe] fill [Shape.Bulk] and [Traits.Bulk], if the server is PostgreSQL itself.
@@ -101,8 +104,8 @@ func (db *DB) describeBulk(ctx context.Context, q Querier, t Table, s *Shape) er
 	})
 }
 
-// RefusesBulk reports whether smaller statements with VALUES may succeed where one for many rows has failed. It is false for an
-// outage and for a bad row.
+// RefusesBulk reports whether smaller statements with VALUES may succeed where one for many rows has failed. It is
+// false for an outage and for a bad row.
 func (db *DB) RefusesBulk(err error) bool {
 	const canceled = "57014" // as by statement_timeout
 

@@ -78,8 +78,8 @@ func (db *DB) Parameter(s *connect.Schema, v any, c Column) (any, error) {
 	return db.Bind(s, v, c), nil
 }
 
-// Converter returns [DB.Parameter] for one schema and one column. It passes most numbers and booleans on as they are, so its
-// results need [Dialect.Argument] before they reach a driver.
+// Converter returns [DB.Parameter] for one schema and one column. It passes most numbers and booleans on as they are,
+// so its results need [Dialect.Argument] before they reach a driver.
 func (db *DB) Converter(s *connect.Schema, c Column) func(v any) (any, error) {
 	columnType := baseType(c.Type)
 	_, isTime := timeTypeOf(s)

@@ -37,7 +37,8 @@ func AppendCopyField(dst []byte, parameter any) []byte {
 	return appendScalar(dst, parameter)
 }
 
-// AppendElement appends a parameter to the text of an array, which the caller ends with "}". An empty text begins an array.
+// AppendElement appends a parameter to the text of an array, which the caller ends with "}". An empty text begins an
+// array.
 func (b *BulkTraits) AppendElement(array []byte, parameter any) []byte {
 	if len(array) == 0 {
 		return appendElement(append(array, '{'), parameter)

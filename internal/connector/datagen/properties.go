@@ -175,8 +175,8 @@ func (p properties) iteration(lowest, highest *big.Rat) (func(uses int64) *big.R
 	return cycle(start, step, skipped, period), nil
 }
 
-// cycle returns a function for start + (uses×step + skipped) mod period, where the remainder has the sign of the period. It
-// computes with multiples of a common unit, because each operation on fractions would reduce its result.
+// cycle returns a function for start + (uses×step + skipped) mod period, where the remainder has the sign of the
+// period. It computes with multiples of a common unit, because each operation on fractions would reduce its result.
 func cycle(start, step, skipped, period *big.Rat) func(uses int64) *big.Rat {
 	denominator := big.NewInt(1)
 	for _, r := range []*big.Rat{start, step, skipped, period} {

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// JSON returns a value as encoding/json writes it, except that <, > and & stay as they are. It panics if JSON cannot hold the value.
+// JSON returns a value as encoding/json writes it, except that <, > and & stay as they are. It panics if JSON cannot
+// hold the value.
 func JSON(value any) string {
 	const usualBytes = 1 << 10
 	return string(appendJSON(make([]byte, 0, usualBytes), value))

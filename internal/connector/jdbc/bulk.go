@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// copyChunkBytes is how much of a COPY is encoded at a time. The server stores one chunk while the sink encodes the next.
+	// copyChunkBytes is how much of a COPY is encoded at a time. The server stores one chunk while the sink encodes the
+	// next.
 	copyChunkBytes = 16 << 10
 	// minCopiedUpserts is how many rows make up for the round trips of copyIfNew.
 	minCopiedUpserts = 1000
@@ -20,8 +21,9 @@ const (
 	sampledKeys = 20
 )
 
-// method is a way to insert or upsert several rows with one statement. All methods store the same values, because PostgreSQL
-// parses the same text as the type of the column. A single row always has VALUES, so the reason for a bad record is the same too.
+// method is a way to insert or upsert several rows with one statement. All methods store the same values, because
+// PostgreSQL parses the same text as the type of the column. A single row always has VALUES, so the reason for a bad
+// record is the same too.
 type method int
 
 const (
@@ -102,8 +104,8 @@ func insertRows(ctx context.Context, tx *sql.Tx, rows []row) error {
 	return err
 }
 
-// copyIfNew writes upserts with COPY, which takes half the time, unless the table has one of their keys. That is for a table's first
-// load. A sample of the keys ends it for most other topics, without an error in the server's log.
+// copyIfNew writes upserts with COPY, which takes half the time, unless the table has one of their keys. That is for a
+// table's first load. A sample of the keys ends it for most other topics, without an error in the server's log.
 func copyIfNew(ctx context.Context, tx *sql.Tx, rows []row) (isCopied bool, err error) {
 	l := rows[0].layout
 	if _, err := tx.ExecContext(ctx, "SAVEPOINT new_keys"); err != nil {

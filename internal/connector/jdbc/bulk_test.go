@@ -72,8 +72,8 @@ func samples() []sample {
 	}
 
 	awkward := []any{
-		"", " ", "a", "ab  ", "long text", `\`, `\N`, `\.`, "\\.\n", "NULL", "null", "a\tb", "a\nb", "a\r\nb", `"`, "'", "{a,b}", "a;b",
-		`\x00`, "Zoë 🙂", "\x01\x7f", "a\x00b", "\xff", strings.Repeat("\\\t", 20000),
+		"", " ", "a", "ab  ", "long text", `\`, `\N`, `\.`, "\\.\n", "NULL", "null", "a\tb", "a\nb", "a\r\nb",
+		`"`, "'", "{a,b}", "a;b", `\x00`, "Zoë 🙂", "\x01\x7f", "a\x00b", "\xff", strings.Repeat("\\\t", 20000),
 	}
 	times := []any{time.UnixMilli(0), time.UnixMilli(-1), time.UnixMilli(1730611800123), time.UnixMilli(1730615400123)}
 
@@ -113,7 +113,8 @@ func TestStatementsForManyRowsStoreWhatParametersStore(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, seed))
 
 		f.exec("CREATE DOMAIN $T_short AS varchar(3)", "CREATE DOMAIN $T_required AS text NOT NULL",
-			"CREATE DOMAIN $T_list AS int[]", "CREATE TYPE $T_pair AS (n int, s text)", `CREATE TYPE $T_color AS ENUM ('red', 'a,"b')`,
+			"CREATE DOMAIN $T_list AS int[]", "CREATE TYPE $T_pair AS (n int, s text)",
+			`CREATE TYPE $T_color AS ENUM ('red', 'a,"b')`,
 			"CREATE TABLE $T (id int PRIMARY KEY, other text DEFAULT 'default')")
 		f.logStatements("$T")
 
@@ -140,8 +141,8 @@ func TestStatementsForManyRowsStoreWhatParametersStore(t *testing.T) {
 	})
 }
 
-// compareMethods checks that the default statements store and reject what a statement for each row does, and that the good
-// records alone take one method.
+// compareMethods checks that the default statements store and reject what a statement for each row does, and that the
+// good records alone take one method.
 func (f *fixture) compareMethods(name, method string, records []connect.Record, pairs ...string) {
 	f.Helper()
 
@@ -156,10 +157,13 @@ func (f *fixture) compareMethods(name, method string, records []connect.Record, 
 
 	wantRejected, want := write(records, oneRow)
 	if rejected, got := write(records); got != want || !maps.Equal(rejected, wantRejected) {
-		f.Errorf("%s with %v:\n got %.900q, without %v\nwant %.900q, without %v", name, pairs, got, rejected, want, wantRejected)
+		f.Errorf("%s with %v:\n got %.900q, without %v\nwant %.900q, without %v",
+			name, pairs, got, rejected, want, wantRejected)
 	}
 
-	good := slices.DeleteFunc(slices.Clone(records), func(r connect.Record) bool { return wantRejected[r.Origin.Offset] != "" })
+	good := slices.DeleteFunc(slices.Clone(records), func(r connect.Record) bool {
+		return wantRejected[r.Origin.Offset] != ""
+	})
 	if rejected, got := write(good); got != want || len(rejected) > 0 {
 		f.Errorf("the good records for %s with %v:\n got %.900q, without %v\nwant %.900q", name, pairs, got, rejected, want)
 	}
@@ -349,7 +353,8 @@ func TestUpsertsAreCopiedUntilAKeyExists(t *testing.T) {
 
 func TestRowLevelSecurityChecksEachRowOfTheArrays(t *testing.T) {
 	eachPostgres(t, func(f *fixture) {
-		f.exec("CREATE TABLE $T (id int PRIMARY KEY, name text)", "CREATE ROLE $T_user", "GRANT SELECT, INSERT, UPDATE ON $T TO $T_user",
+		f.exec("CREATE TABLE $T (id int PRIMARY KEY, name text)", "CREATE ROLE $T_user",
+			"GRANT SELECT, INSERT, UPDATE ON $T TO $T_user",
 			"ALTER TABLE $T ENABLE ROW LEVEL SECURITY", "CREATE POLICY small ON $T USING (id < 9)")
 		f.url += "&options=-c%20role%3D" + f.table + "_user"
 

@@ -106,9 +106,11 @@ func newLayout(db *database.DB, o *sinkOptions, c change) (l *layout, err error)
 	return l, nil
 }
 
-// rowOf returns the parameters for a record, which it appends to args. If values are unavailable, the row has a layout of its own
-// that leaves them alone.
-func (l *layout) rowOf(r *connect.Record, args []any, gaps unavailable.Gaps, rounded *rounding, found *differences) (row, error) {
+// rowOf returns the parameters for a record, which it appends to args. If values are unavailable, the row has a layout
+// of its own that leaves them alone.
+func (l *layout) rowOf(
+	r *connect.Record, args []any, gaps unavailable.Gaps, rounded *rounding, found *differences,
+) (row, error) {
 	if value, ok := r.Value.(*connect.Struct); ok {
 		if err := gaps.CheckNames(func() []string { return fieldNames(value.Schema) }); err != nil {
 			return row{}, badRecord{err}

@@ -115,15 +115,17 @@ func (w *writer) passOverConflicts(ctx context.Context, tx *sql.Tx, rows []row) 
 	return rest, nil
 }
 
-// tryRun inserts or upserts several of the first rows with one statement, and returns how many. If it returns 0, the first row has
-// to be tried on its own. A run is as long as the streak, so runs double after a bad row, and halve towards the next one.
+// tryRun inserts or upserts several of the first rows with one statement, and returns how many. If it returns 0, the
+// first row has to be tried on its own. A run is as long as the streak, so runs double after a bad row, and halve
+// towards the next one.
 func (w *writer) tryRun(ctx context.Context, tx *sql.Tx, rows []row) (int, error) {
 	first := rows[0]
 	if first.refusal != nil || first.operation != opInsert && first.operation != opUpsert {
 		return 0, nil
 	}
 
-	// A foreign key is checked at the end of a statement, so the length of a run would decide whether a row finds its parent.
+	// A foreign key is checked at the end of a statement, so the length of a run would decide whether a row finds its
+	// parent.
 	if slices.ContainsFunc(first.fields, func(f field) bool { return f.Related }) {
 		return 0, nil
 	}

@@ -164,8 +164,8 @@ func (t *sinkTask) put(ctx context.Context, records []connect.Record) error {
 // And the writer gets past an old change only if the later ones are in the same batch.
 func (t *sinkTask) NeedsCommit() bool { return t.hadGaps || t.dependsOnOrder }
 
-// WantsLargeBatches implements connect.BulkWriter. A task that needs commits does not, because after a crash it has to get
-// the records of its last batch in one batch again.
+// WantsLargeBatches implements connect.BulkWriter. A task that needs commits does not, because after a crash it has to
+// get the records of its last batch in one batch again.
 func (t *sinkTask) WantsLargeBatches() bool { return !t.everHadGaps && !t.dependsOnOrder }
 
 // Close implements connect.SinkTask.

@@ -30,8 +30,8 @@ func newStatement(l *layout) *statement {
 	return s
 }
 
-// execute updates or deletes rows that have one layout with one statement, or empties their table. It returns how many rows of
-// the table it has found.
+// execute updates or deletes rows that have one layout with one statement, or empties their table. It returns how many
+// rows of the table it has found.
 func execute(ctx context.Context, tx *sql.Tx, rows []row) (int64, error) {
 	l := rows[0].layout
 	s := newStatement(l)

@@ -26,8 +26,8 @@ const (
 
 var errNotPlain = errors.New("the text needs the parser of trees")
 
-// plainReader reads JSON in one pass, which takes a third of the time of building a tree first. It gives up at any fault and near
-// any limit, and leaves those to the tree.
+// plainReader reads JSON in one pass, which takes a third of the time of building a tree first. It gives up at any
+// fault and near any limit, and leaves those to the tree.
 type plainReader struct {
 	codec   jsonCodec
 	scanner jsonscan.Scanner

@@ -25,7 +25,8 @@ type Gaps struct {
 	captured bool
 }
 
-// IsClear reports whether a value certainly is and contains no gap. It is quick, and false for what it would have to search.
+// IsClear reports whether a value certainly is and contains no gap. It is quick, and false for what it would have to
+// search.
 func (g *Gaps) IsClear(value any) bool {
 	if len(g.fields) > 0 {
 		return false

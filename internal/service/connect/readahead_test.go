@@ -45,7 +45,8 @@ func TestRecordsThatAreDecodedAheadFailOrAreSkippedInTheirTurn(t *testing.T) {
 
 	w := c.start()
 	settings := []string{
-		"topics=in", "consumer.override.max.poll.records=3", "value.converter=JsonConverter", "value.converter.schemas.enable=false",
+		"topics=in", "consumer.override.max.poll.records=3",
+		"value.converter=JsonConverter", "value.converter.schemas.enable=false",
 	}
 
 	w.put("s", "Sink", settings...)
@@ -81,7 +82,8 @@ func TestASinkDropsWhatItHasReadAheadOfALostPartition(t *testing.T) {
 		return nil
 	}
 
-	c := newCluster(t, sink{put: put, wrap: func(task sdk.SinkTask) sdk.SinkTask { return notingOwner{oneAtATime{task}, &events} }})
+	wrap := func(task sdk.SinkTask) sdk.SinkTask { return notingOwner{oneAtATime{task}, &events} }
+	c := newCluster(t, sink{put: put, wrap: wrap})
 	c.produceBacklog(3000, decimal)
 
 	w := c.start("offset.flush.interval.ms=3600000")

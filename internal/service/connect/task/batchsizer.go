@@ -10,8 +10,9 @@ import (
 
 const (
 	defaultPollRecords = 2000
-	// The batches of a connect.BulkWriter double up to maxPollRecords while Put takes less than quickPut. After a Put that takes
-	// more than slowPut, they begin again at the default, so that commits and rebalances wait no longer than they have to.
+	// The batches of a connect.BulkWriter double up to maxPollRecords while Put takes less than quickPut. After a Put
+	// that takes more than slowPut, they begin again at the default, so that commits and rebalances wait no longer than
+	// they have to.
 	maxPollRecords = 16000
 	quickPut       = 150 * time.Millisecond
 	slowPut        = 500 * time.Millisecond

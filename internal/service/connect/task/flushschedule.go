@@ -9,8 +9,9 @@ const (
 	backlogPause = 50 * time.Millisecond
 )
 
-// flushSchedule says when a sink flushes: at each interval, and at the end of a backlog, whose last records would otherwise wait
-// for a poll to time out. A slow fetch looks like such an end, so there is at most one early flush in each interval.
+// flushSchedule says when a sink flushes: at each interval, and at the end of a backlog, whose last records would
+// otherwise wait for a poll to time out. A slow fetch looks like such an end, so there is at most one early flush in
+// each interval.
 type flushSchedule struct {
 	regular, early pacer
 	// inBacklog is set from a full poll until an empty one, and endsBacklog from then until the flush.

@@ -14,9 +14,10 @@ import (
 
 // poll is what a sink has taken from its consumer at one time.
 //
-// While the target stores one poll, the sink takes the next and decodes it on another goroutine. Converters and transforms are
-// not safe for concurrent use, so that begins after the last record of the first poll is decoded, and ends before the second is
-// handled. Decoding has no effect on the task: the sink tolerates, retries and counts each record only when its turn has come.
+// While the target stores one poll, the sink takes the next and decodes it on another goroutine. Converters and
+// transforms are not safe for concurrent use, so that begins after the last record of the first poll is decoded, and
+// ends before the second is handled. Decoding has no effect on the task: the sink tolerates, retries and counts each
+// record only when its turn has come.
 type poll struct {
 	fetches kgo.Fetches
 	records []*kgo.Record
@@ -51,8 +52,8 @@ func (s *sink) poll(cl *kgo.Client, timeout time.Duration) {
 		return
 	}
 
-	// A poll whose context has ended returns no records. Like any other, it waits for a rebalance that is due, in which revoke
-	// drops the records that the task may no longer put. So a rebalance waits for one batch, and not for two.
+	// A poll whose context has ended returns no records. Like any other, it waits for a rebalance that is due, in which
+	// revoke drops the records that the task may no longer put. So a rebalance waits for one batch, and not for two.
 	cancel()
 	cl.PollRecords(ctx, 1)
 
@@ -84,7 +85,8 @@ func (s *sink) readAhead(ctx context.Context, cl *kgo.Client) {
 	s.ahead.decodeAhead(ctx, s.Spec)
 }
 
-// fill takes up to limit records, and waits for some until ctx ends. With a nil ctx, it does not wait. The poll must be empty.
+// fill takes up to limit records, and waits for some until ctx ends. With a nil ctx, it does not wait. The poll must be
+// empty.
 func (p *poll) fill(ctx context.Context, cl *kgo.Client, limit int, large *largeBatches) {
 	p.fetches = cl.PollRecords(ctx, limit)
 	p.release = large.polled(cl.BufferedFetchRecords())
@@ -144,7 +146,8 @@ func (p *poll) decodeAhead(ctx context.Context, c *spec.Connector) {
 	})
 }
 
-// decode decodes record i into out, which may be an element of p.batch up to i. The first call for a record uses its outcome.
+// decode decodes record i into out, which may be an element of p.batch up to i. The first call for a record uses its
+// outcome.
 func (p *poll) decode(ctx context.Context, c *spec.Connector, i int, out *connect.Record) (kept bool, err error) {
 	if i < p.used || i >= len(p.outcomes) {
 		return decode(ctx, c, p.records[i], out)
