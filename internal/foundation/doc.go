@@ -11,6 +11,7 @@
 //   - backoff: delays that double up to a limit (backoff.go)
 //   - retryafter: the pause that an HTTP server asks for (retryafter.go)
 //   - cancellation: makes the error of interrupted work match the end of its context (cancellation.go)
+//   - panics: turns the panic of a plugin or a library into an error (panics.go)
 //   - cadence: puts periodic work and the waits of idle clients on the same instants, so that an idle process wakes
 //     rarely (cadence.go, phase.go)
 //   - wall: a node's wall clock, and when to read it instead of time.Now (wall.go)

@@ -3,8 +3,6 @@ package iceberg
 import (
 	"context"
 	"errors"
-	"fmt"
-	"runtime/debug"
 	"time"
 
 	"github.com/klamm/klamm/connect"
@@ -12,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/connector/iceberg/metadata"
 	"github.com/klamm/klamm/internal/connector/iceberg/snapshot"
 	"github.com/klamm/klamm/internal/connector/iceberg/warehouse"
+	"github.com/klamm/klamm/internal/foundation/panics"
 	"github.com/klamm/klamm/internal/process/budget"
 )
 
@@ -217,7 +216,8 @@ func (m *maintainer) start(j *job, lease *budget.Lease) {
 	m.job = j
 
 	go func() {
-		err := protect(func() error { return j.work(ctx) })
+		// The worker catches panics only in its own goroutine, and the library reads the files of other programs.
+		err := panics.Catch(func() error { return j.work(ctx) })
 		j.stop()
 		lease.Close()
 		j.done <- err
@@ -231,15 +231,4 @@ func (m *maintainer) cancel(t *table) {
 		<-j.done
 		m.job = nil
 	}
-}
-
-// protect turns a panic into an error. The worker does that only for its own goroutine, and a library that reads the files of
-// other programs must not end the process.
-func protect(f func() error) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
-		}
-	}()
-	return f()
 }

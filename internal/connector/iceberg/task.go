@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/iceberg/catalog"
 	"github.com/klamm/klamm/internal/data/unavailable"
+	"github.com/klamm/klamm/internal/foundation/panics"
 	"github.com/klamm/klamm/internal/process/budget"
 )
 
@@ -274,7 +275,7 @@ func (t *task) commit(ctx context.Context, chosen func(*table) bool) error {
 	for _, target := range t.tables {
 		if chosen(target) {
 			commits.Go(func() error {
-				return target.wrap(protect(func() error { return target.commit(ctx) }))
+				return target.wrap(panics.Catch(func() error { return target.commit(ctx) }))
 			})
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/foundation/panics"
 	"github.com/klamm/klamm/internal/kafka/incarnation"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
@@ -185,7 +186,7 @@ func (g *controlGuard) compare(ctx context.Context, c store.Connector, now store
 func (g *controlGuard) compareTable(ctx context.Context, c store.Connector, name connect.TableName, now store.ControlTopic,
 ) (string, error) {
 	var table *connect.Table
-	err := task.Protect(func() (err error) {
+	err := panics.Catch(func() (err error) {
 		env := g.sink.Reader.Env(0, slog.New(slog.DiscardHandler))
 		table, err = g.sink.Reader.Plugin.(connect.TableKeeper).LoadTable(ctx, env, name)
 		return err

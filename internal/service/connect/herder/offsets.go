@@ -14,6 +14,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/foundation/panics"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
 	"github.com/klamm/klamm/internal/service/connect/task"
@@ -88,7 +89,7 @@ func (h *Herder) AlterOffsets(ctx context.Context, name string, offsets []store.
 	}
 	if checker, ok := s.Plugin.(connect.OffsetChecker); ok {
 		for _, o := range slices.DeleteFunc(slices.Clone(offsets), task.IsSignal) {
-			if err := task.Protect(func() error { return checker.CheckOffset(s.Config, o.Partition, o.Offset) }); err != nil {
+			if err := panics.Catch(func() error { return checker.CheckOffset(s.Config, o.Partition, o.Offset) }); err != nil {
 				return errorf(http.StatusBadRequest, "The connector cannot continue from this offset: %s", s.Scrub(err.Error()))
 			}
 		}

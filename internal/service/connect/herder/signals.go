@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/foundation/panics"
 	"github.com/klamm/klamm/internal/service/connect/store"
 	"github.com/klamm/klamm/internal/service/connect/task"
 )
@@ -29,7 +30,7 @@ func (h *Herder) Signal(ctx context.Context, name string, signal []byte) error {
 	}
 
 	env := s.Env(0, h.Loggers.logger(s.Plugin.Definition().Class).With("connector", name))
-	if err := task.Protect(func() error { return signaler.CheckSignal(ctx, env, signal) }); err != nil {
+	if err := panics.Catch(func() error { return signaler.CheckSignal(ctx, env, signal) }); err != nil {
 		return errorf(http.StatusBadRequest, "The connector cannot follow this signal: %s", s.Scrub(err.Error()))
 	}
 

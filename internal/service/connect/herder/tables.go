@@ -18,10 +18,10 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/foundation/config"
+	"github.com/klamm/klamm/internal/foundation/panics"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
-	"github.com/klamm/klamm/internal/service/connect/task"
 )
 
 const (
@@ -245,7 +245,7 @@ func (h *Herder) tablesOf(ctx context.Context, c store.Connector, plugin connect
 	}
 
 	tables := map[string]*Table{}
-	err = task.Protect(func() error {
+	err = panics.Catch(func() error {
 		for _, topic := range topics {
 			name := plugin.(connect.TableKeeper).TableOf(settings, topic)
 			if tables[name.String()] == nil {
@@ -332,7 +332,7 @@ func (t *Table) call(f func(connect.TableKeeper, connect.Env) error) error {
 	}
 
 	env := t.spec.Env(0, slog.New(slog.DiscardHandler))
-	if err := task.Protect(func() error { return f(t.spec.Plugin.(connect.TableKeeper), env) }); err != nil {
+	if err := panics.Catch(func() error { return f(t.spec.Plugin.(connect.TableKeeper), env) }); err != nil {
 		return errors.New(t.spec.Scrub(err.Error()))
 	}
 

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/data/convert"
+	"github.com/klamm/klamm/internal/foundation/panics"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/security/role"
 	"github.com/klamm/klamm/internal/service/connect/spec"
@@ -26,7 +27,7 @@ func Split(ctx context.Context, c *spec.Connector, raw map[string]string, env co
 	limit := int(c.Config.Int("tasks.max"))
 	parts := make([]map[string]string, 1)
 	if splitter, ok := c.Plugin.(connect.Splitter); ok {
-		err = Protect(func() (err error) {
+		err = panics.Catch(func() (err error) {
 			parts, err = splitter.Split(ctx, env, limit)
 			return err
 		})
@@ -68,7 +69,7 @@ func (k Check) Run(ctx context.Context) (records []connect.Record, err error) {
 	if err != nil {
 		return nil, err
 	}
-	err = Protect(func() (err error) {
+	err = panics.Catch(func() (err error) {
 		if err := CheckSystems(ctx, c, k.env(c)); err != nil {
 			return err
 		}
@@ -90,7 +91,7 @@ func (k Check) Run(ctx context.Context) (records []connect.Record, err error) {
 func CheckSystems(ctx context.Context, c *spec.Connector, env connect.Env) error {
 	env.DryRun = true
 	if checker, ok := c.Plugin.(connect.Checker); ok {
-		if err := Protect(func() error { return checker.Check(ctx, env) }); err != nil {
+		if err := panics.Catch(func() error { return checker.Check(ctx, env) }); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/foundation/panics"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 )
 
@@ -124,7 +125,7 @@ func (p *poll) size() (bytes int64) {
 // decodeAhead begins to decode the records. The caller must wait for p.decoder before it uses the poll again.
 func (p *poll) decodeAhead(ctx context.Context, c *spec.Connector) {
 	p.decoder.Go(func() {
-		err := Protect(func() error {
+		err := panics.Catch(func() error {
 			for i, in := range p.records {
 				var o outcome
 				if !in.Attrs.IsControl() {

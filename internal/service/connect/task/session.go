@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/foundation/panics"
 	"github.com/klamm/klamm/internal/kafka/frontier"
 	"github.com/klamm/klamm/internal/kafka/produce"
 )
@@ -59,7 +60,7 @@ func (s *Session) Close() error {
 	if open.task == nil {
 		return nil
 	}
-	return Protect(open.task.Close)
+	return panics.Catch(open.task.Close)
 }
 
 // copyHeld copies the session's records. After an error, the session keeps those that remain.

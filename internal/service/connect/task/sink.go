@@ -16,6 +16,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/foundation/panics"
 	"github.com/klamm/klamm/internal/kafka/member"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/connect/spec"
@@ -213,7 +214,7 @@ func (s *sink) guarded(f func() error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.failure == nil {
-		s.failure = Protect(f)
+		s.failure = panics.Catch(f)
 	}
 	return s.failure
 }

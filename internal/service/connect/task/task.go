@@ -4,14 +4,13 @@ package task
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
-	"runtime/debug"
 	"time"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client/statelog"
 	"github.com/klamm/klamm/internal/foundation/backoff"
+	"github.com/klamm/klamm/internal/foundation/panics"
 	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/internal/kafka/loss"
 	"github.com/klamm/klamm/internal/service/connect/spec"
@@ -79,7 +78,7 @@ func (t *Task) Run(stop context.Context) error {
 	grace := t.Spec.Worker.Config.Millis("task.shutdown.graceful.timeout.ms")
 	defer context.AfterFunc(stop, func() { time.AfterFunc(grace, cancel) })()
 	t.Spec.WarnOfDefaults(t.env())
-	return Protect(func() error {
+	return panics.Catch(func() error {
 		if sink, ok := t.Spec.Plugin.(connect.Sink); ok {
 			return t.runSink(stop, work, sink)
 		}
@@ -108,16 +107,6 @@ func (t *Task) lose(ctx context.Context, l loss.Loss) error {
 	l.Remedy = t.Spec.Scrub(l.Remedy)
 
 	return t.Lose(ctx, l)
-}
-
-// Protect turns a panic in a plugin into an error, so that it does not end the other tasks.
-func Protect(f func() error) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
-		}
-	}()
-	return f()
 }
 
 // retry calls f until its error is not retriable. It never gives up on a record: after errors.retry.timeout, the task fails and
