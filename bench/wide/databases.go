@@ -10,20 +10,27 @@ import (
 // primaryKey ends the definition of a table that has one.
 const primaryKey = ", PRIMARY KEY (id)"
 
+var upsertSettings = []string{"insert.mode=upsert", "pk.mode=record_value", "pk.fields=id"}
+
 var databaseRows = []row{
 	{
 		name: "jdbc/insert", target: 1.5,
-		ours: jdbcSink(jsonTopic, "", "insert.mode=insert", "pk.mode=none"),
+		ours: jdbcSink(jsonTopic, noKey, "insert.mode=insert", "pk.mode=none"),
 		peer: peer{"COPY FROM", copyFrom("")},
 	},
 	{
 		name: "jdbc/upsert", target: 2.5,
-		ours: jdbcSink(jsonTopic, primaryKey, "insert.mode=upsert", "pk.mode=record_value", "pk.fields=id"),
+		ours: jdbcSink(jsonTopic, newKeys, upsertSettings...),
+		peer: peer{"COPY FROM, with the key", copyFrom(primaryKey)},
+	},
+	{
+		name: "jdbc/update", target: 2.5,
+		ours: jdbcSink(jsonTopic, existingKeys, upsertSettings...),
 		peer: peer{"COPY FROM, with the key", copyFrom(primaryKey)},
 	},
 	{
 		name: "jdbc/avro",
-		ours: jdbcSink(avroTopic, "", "insert.mode=insert", "pk.mode=none"),
+		ours: jdbcSink(avroTopic, noKey, "insert.mode=insert", "pk.mode=none"),
 		peer: peer{"COPY FROM", copyFrom("")},
 	},
 	{
@@ -37,18 +44,41 @@ var postgresToJSON = peer{"psql, rows as JSON", func(t *trial) {
 	command(psql()+" -At -c", prints(asJSON, sameScalars), "SELECT to_json(t) FROM $table AS t")(t)
 }}
 
-// jdbcSink returns a side that writes the input's scalar columns into an empty table.
-func jdbcSink(topic func(*trial) []string, key string, settings ...string) func(*trial) {
+// sinkTable creates the table for a sink, and returns the SQL condition for the rows that the sink has written.
+type sinkTable func(*trial) (isWritten string)
+
+func noKey(t *trial) string {
+	t.newTable("")
+	return "true"
+}
+
+func newKeys(t *trial) string {
+	t.newTable(primaryKey)
+	return "true"
+}
+
+// existingKeys has a row for each key, so that every upsert is an update.
+func existingKeys(t *trial) string {
+	t.newTable(primaryKey)
+	t.execute("INSERT INTO " + t.name + " (id) SELECT id FROM " + t.fixture("table"))
+	t.execute("CHECKPOINT")
+
+	return fmt.Sprintf("xmin <> '%d'::xid", t.queryNumber("SELECT xmin::text::bigint FROM "+t.name+" LIMIT 1"))
+}
+
+// jdbcSink returns a side that writes the input's scalar columns into a table.
+func jdbcSink(topic func(*trial) []string, create sinkTable, settings ...string) func(*trial) {
 	return func(t *trial) {
+		isWritten := create(t)
+
 		// Counting rows would take processor time from the sink, so it begins when the table has nearly its final size.
 		// COPY extends a table by up to 512 KiB more than it needs.
 		nearlyFull := t.queryNumber("SELECT pg_relation_size('"+t.fixture("table")+"')")*9/10 - 1<<20
 		isDone := func() bool {
 			return t.queryNumber("SELECT pg_relation_size('"+t.name+"')") >= nearlyFull &&
-				t.queryNumber("SELECT count(*) FROM "+t.name) >= t.records
+				t.queryNumber("SELECT count(*) FROM "+t.name+" WHERE "+isWritten) >= t.records
 		}
 
-		t.newTable(key)
 		t.measureConnector(isDone, with(with(topic(t), settings...),
 			"connector.class=JdbcSink",
 			"connection.url="+jdbcURL(),
