@@ -101,7 +101,8 @@ func TestAWriterNamesAnInvalidRecordAndServesTheOtherPartitions(t *testing.T) {
 		w.Close()
 
 		f := w.Failure("t")
-		if f == nil || !strings.HasPrefix(f.What, "could not write record 2 to t") || !strings.Contains(f.Why, "\nrecord 3: ") {
+		const want = "could not write record 2 to t; 1 record before it was written, and 1 record after it in other partitions"
+		if f == nil || f.What != want || !strings.Contains(f.Why, "\nrecord 3: ") {
 			t.Errorf("the failure is %+v", f)
 		}
 		if values := valuesAt(t, cl); len(values) != 2 {
@@ -172,6 +173,106 @@ func TestAWriterAvoidsAPartitionWithoutALeader(t *testing.T) {
 
 		if written, _ := w.Written(); written != total {
 			t.Errorf("%d are written: %v", written, w.Err())
+		}
+	})
+}
+
+func TestAWriterQuotesTheBrokersReason(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cl := writerClient(t, "message.timestamp.before.max.ms", "1000")
+
+		w := records.NewWriter(t.Context(), cl, nil, nil)
+		w.Write(&kgo.Record{Topic: "t", Timestamp: time.Now().Add(-time.Hour)}, nil)
+		w.Flush()
+		w.Close()
+
+		if f := w.Failure("t"); f == nil || !strings.Contains(f.Why, "message.timestamp.before.max.ms") {
+			t.Errorf("the failure is %+v", f)
+		}
+	})
+}
+
+func TestAWriterThatGivesUpNamesTheFirstRecordWithoutAResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker, err := klamm.Start(t.Context(), klamm.Options{DialerOnly: true, Topics: []klamm.Topic{{Name: "a"}, {Name: "b"}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer broker.Close()
+		if _, err := broker.Inject(klamm.Fault{API: "Produce", Topic: "a", DropAnswer: true}); err != nil {
+			t.Fatal(err)
+		}
+
+		raw, err := kgo.NewClient(kgo.SeedBrokers(broker.Addr()), kgo.Dialer(broker.Dialer()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer raw.Close()
+
+		w := records.NewWriter(t.Context(), &client.Client{Client: raw, Timeout: 10 * time.Second}, nil, nil)
+		w.Write(&kgo.Record{Topic: "a"}, nil)
+		w.Write(&kgo.Record{Topic: "a"}, nil)
+		w.Flush()
+		w.Close()
+
+		const want = "could not write record 1 to a; 0 records before it were written; " +
+			"2 records got no response, and may have been written too"
+		if f := w.Failure("a"); f == nil || f.What != want {
+			t.Errorf("the failure is %+v", f)
+		}
+	})
+}
+
+func TestAWriterFindsAPartitionThatWasAdded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cl := writerClient(t, "cleanup.policy", "delete")
+
+		w := records.NewWriter(t.Context(), cl, nil, nil)
+		defer w.Close()
+
+		w.Write(&kgo.Record{Topic: "t", Partition: 0}, nil)
+		if _, err := cl.Admin.UpdatePartitions(t.Context(), 4, "t"); err != nil {
+			t.Fatal(err)
+		}
+		w.Write(&kgo.Record{Topic: "t", Partition: 3}, nil)
+		w.Flush()
+
+		if written, _ := w.Written(); written != 2 {
+			t.Errorf("%d are written: %v", written, w.Err())
+		}
+	})
+}
+
+func TestAWriterOutlastsAQuota(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const partitions, total, bytesPerSecond = 48, 12_000, 20_000
+		c := testcluster.Start(t, 1)
+		c.CreateTopic(t, "t", partitions, 1)
+
+		raw := c.Client(t, records.FixedPartitioner(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		cl := &client.Client{Client: raw, Admin: kadm.NewClient(raw), Timeout: 30 * time.Second}
+		_, err := cl.Admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
+			Entity: kadm.ClientQuotaEntity{{Type: "client-id"}},
+			Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: bytesPerSecond}},
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		var notes []string
+		w := records.NewWriter(t.Context(), cl, nil, func(format string, _ ...any) { notes = append(notes, format) })
+		value := make([]byte, 1000)
+		for i := range int32(total) {
+			w.Write(&kgo.Record{Topic: "t", Partition: i % partitions, Value: value}, nil)
+		}
+		w.Flush()
+		w.Close()
+
+		if written, _ := w.Written(); written != total || len(valuesAt(t, cl)) != total {
+			t.Errorf("%d are written: %v", written, w.Err())
+		}
+		if len(notes) == 0 || !strings.Contains(notes[0], "quota") {
+			t.Errorf("the notes are %q", notes)
 		}
 	})
 }

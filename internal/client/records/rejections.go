@@ -59,9 +59,8 @@ func (w *Writer) Failure(to string) *failure.Error {
 		return nil
 	}
 
-	f := failure.Wrap(first.err, "could not write record %d to %s; %s before it were written",
-		first.number, to, humanize.Count(w.done, "record"))
-	if first.answer != nil && f.Why == first.err.Error() {
+	f := failure.Wrap(first.err, "could not write record %d to %s; %s", first.number, to, w.describeWritten())
+	if first.answer != nil && first.answer.Message != "" {
 		f.Why = inBrokersWords(first.answer)
 	}
 
@@ -76,6 +75,23 @@ func (w *Writer) Failure(to string) *failure.Error {
 		first.explainInvalid(f)
 	}
 	return f
+}
+
+// describeWritten says which records were written in spite of the failure. Other partitions may have taken later ones. mu is held.
+func (w *Writer) describeWritten() string {
+	before := w.failure.number - 1
+	text := humanize.Count(before, "record") + " before it were written"
+	if before == 1 {
+		text = "1 record before it was written"
+	}
+
+	if after := w.done - before; after > 0 {
+		text += fmt.Sprintf(", and %s after it in other partitions", humanize.Count(after, "record"))
+	}
+	if w.inDoubt > 0 {
+		text += fmt.Sprintf("; %s got no response, and may have been written too", humanize.Count(w.inDoubt, "record"))
+	}
+	return text
 }
 
 // inBrokersWords returns the text of an error, with the broker's own message in place of the standard one.

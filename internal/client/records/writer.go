@@ -25,9 +25,9 @@ const (
 	missingTimeout = time.Second
 )
 
-// Writer produces records, counts the acknowledged ones, and gives up when the brokers accept nothing for the client's Timeout. It
-// obeys the client's options for producers. With FixedPartitioner, the partitioner places records with a negative partition.
-// Only one goroutine may call Write and Flush.
+// Writer produces records, counts the acknowledged ones, and gives up when the brokers accept nothing for the client's Timeout,
+// unless a quota is the cause. It obeys the client's options for producers. With FixedPartitioner, the partitioner places records
+// with a negative partition. Only one goroutine may call Write and Flush.
 //
 // When a broker refuses a batch for its records, that partition takes no more, and the others continue.
 type Writer struct {
@@ -49,10 +49,13 @@ type Writer struct {
 
 	mu      sync.Mutex // guards the fields below
 	done    int64
-	dropped int64 // records that will not be written
+	dropped int64 // records that were given up
+	inDoubt int64 // those of them that may be written after all
 	bytes   int64
 	last    time.Time // of the last acknowledgement, or when there was nothing to write
 	failure *writeFailure
+
+	hasGivenUp bool // later errors are only a consequence
 }
 
 // destination is a topic that records go to.
@@ -212,17 +215,26 @@ func (w *Writer) count(o produce.Outcome) {
 	}
 
 	w.dropped += records
-	if w.failure == nil || o.Tickets[0].Number < w.failure.number && w.ctx.Err() == nil {
+	if o.InDoubt {
+		w.inDoubt += records
+	}
+
+	first := o.Tickets[0].Number
+	if w.failure == nil || first < w.failure.number && !w.hasGivenUp {
 		w.failure = newWriteFailure(o)
 		w.hasFailed.Store(true)
 	}
+	w.failure.number = min(w.failure.number, first)
 }
 
 // watchStall reports why brokers accept nothing, and gives up after the client's Timeout, or soon after an interrupt.
 func (w *Writer) watchStall() {
 	t := time.NewTicker(min(w.cl.Timeout/4+1, interruptTimeout/4))
 	defer t.Stop()
-	reported := false
+
+	var reported, reportedQuota bool
+	var throttled time.Duration
+	var throttledAt time.Time
 	for {
 		select {
 		case <-w.ended:
@@ -235,12 +247,22 @@ func (w *Writer) watchStall() {
 		}
 		stalled := time.Since(w.last)
 		w.mu.Unlock()
+
+		if total := w.throttled(); total > throttled {
+			throttled = total
+			throttledAt = time.Now()
+		}
+		if throttled > reportDelay && !reportedQuota && w.note != nil {
+			reportedQuota = true
+			w.note("a quota slows down this client; see klamm quota list")
+		}
+
 		if why := w.why("the broker does not accept records: "); stalled > reportDelay && why != "" && !reported && w.note != nil {
 			reported = true
 			w.note("%s; still trying", why)
 		}
 		switch {
-		case stalled > w.cl.Timeout:
+		case stalled > w.cl.Timeout && time.Since(throttledAt) > w.cl.Timeout:
 			w.giveUp(fmt.Errorf("%w: the broker accepted nothing for %s%s", context.DeadlineExceeded, humanize.Duration(w.cl.Timeout), w.why("; its last answer was ")))
 			return
 		case w.asked.Err() != nil && stalled > interruptTimeout:
@@ -248,6 +270,14 @@ func (w *Writer) watchStall() {
 			return
 		}
 	}
+}
+
+// throttled returns for how long quotas have made the Writer pause.
+func (w *Writer) throttled() time.Duration {
+	if producer := w.producer.Load(); producer != nil {
+		return producer.Throttled()
+	}
+	return 0
 }
 
 // why returns why records are being sent again, after a prefix, or "" if none are.
@@ -267,9 +297,10 @@ func (w *Writer) why(prefix string) string {
 func (w *Writer) giveUp(why error) {
 	w.mu.Lock()
 	if w.failure == nil {
-		w.failure = &writeFailure{number: w.done + 1, err: why}
+		w.failure = &writeFailure{number: w.read.Load() + 1, err: why} // count lowers the number
 		w.hasFailed.Store(true)
 	}
+	w.hasGivenUp = true
 	w.mu.Unlock()
 
 	w.cancel()

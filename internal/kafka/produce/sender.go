@@ -23,6 +23,8 @@ type leader struct {
 	id             int32
 	requests       int // in flight
 	throttledUntil time.Time
+	// hasTightQuota says that it has asked for a long pause. Requests that wait behind one would time out, and be sent again.
+	hasTightQuota bool
 }
 
 // dispatch sends a request to each leader that is free and has a batch that is due. Whatever may make one due calls it, and the
@@ -50,6 +52,9 @@ func (w *Writer) dispatch() {
 		}
 
 		if w.o.Bulk && requests[p.leader].bytes >= bulkRequestBytes {
+			if p.leader.hasTightQuota {
+				continue
+			}
 			w.start(p.leader, requests[p.leader])
 			requests[p.leader] = newRequest(&w.o)
 		}
@@ -99,7 +104,9 @@ func (w *Writer) isDue(p *partition, now time.Time) bool {
 		w.dispatchAt(p.leader.throttledUntil)
 		return false
 	}
-	return p.leader.requests == 0 || w.o.Bulk && len(p.batches) > 1 // a full batch has nothing to wait for
+
+	isFull := len(p.batches) > 1 // so it has nothing to wait for
+	return p.leader.requests == 0 || w.o.Bulk && isFull && !p.leader.hasTightQuota
 }
 
 // isHurried reports whether batches must not linger. One half of the window fills while the other is in flight.
@@ -172,6 +179,7 @@ func (w *Writer) deliver(l *leader, q *request) {
 	if until := now.Add(q.throttle); until.After(l.throttledUntil) {
 		l.throttledUntil = until
 	}
+	l.hasTightQuota = l.hasTightQuota || q.throttle >= longThrottle
 	w.throttles.add(now, q.throttle)
 
 	written, age := 0, time.Duration(0)

@@ -28,6 +28,8 @@ type Outcome struct {
 	Offset int64
 	// Err says why the writer has given up the batch.
 	Err error
+	// InDoubt says that the batch may be written in spite of Err, because an attempt got no response.
+	InDoubt bool
 	// Culprits are the records for which a broker has refused this batch, if it names them.
 	Culprits []kmsg.ProduceResponseTopicPartitionErrorRecord
 }
@@ -81,6 +83,7 @@ func (w *Writer) report(err error, batches ...*batch) {
 			Bytes:     b.contentBytes,
 			Offset:    b.result.offset,
 			Err:       err,
+			InDoubt:   err != nil && b.unanswered,
 		}
 		if refusal, ok := errors.AsType[*ExplainedError](b.result.err); ok {
 			outcome.Culprits = refusal.Culprits

@@ -161,6 +161,10 @@ func (w *Writer) refresh(ctx context.Context, t *Topic, needed int) error {
 // partitionOf chooses the partition of a record. mu is held, but not while it asks the brokers.
 func (w *Writer) partitionOf(ctx context.Context, t *Topic, r *kgo.Record) (*partition, error) {
 	if t.partitioner != nil {
+		if int(r.Partition) >= len(t.partitions) { // the topic may have grown
+			t.described = time.Time{}
+			t.ageChecked = false
+		}
 		if err := w.refresh(ctx, t, 0); err != nil {
 			return nil, err
 		}

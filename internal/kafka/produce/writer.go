@@ -62,7 +62,8 @@ type Options struct {
 	// BufferBytes limits the records that are not yet acknowledged; 0 means 16 MiB, the most. A larger record is sent alone.
 	BufferBytes int
 	// Bulk favors throughput, for a writer without transactions. It uses all of the buffer from the first record on, although a
-	// quota may then hold back many records for long, and has several requests for different partitions in flight to a leader.
+	// quota may then hold back many records for long, and has several requests for different partitions in flight to a leader
+	// until that asks for a long pause.
 	Bulk bool
 	// StrongerCodecs are tried in turn for a record that a broker refuses for its size.
 	StrongerCodecs []kgo.CompressionCodec
