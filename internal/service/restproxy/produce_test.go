@@ -94,6 +94,18 @@ func TestEachFormatReturnsWhatItWasGiven(t *testing.T) {
 	p.expect("GET /topics/avro/partitions/0/offsets", "", 200, `{"beginning_offset":0,"end_offset":3}`)
 }
 
+func TestAMissingPartitionDoesNotFailALargeRecordBesideIt(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.createTopic("orders", 1)
+	p := c.startProxy().as(typeTextRecords)
+
+	large := strings.Repeat("x", maxSharedRecordBytes+1)
+	p.expect("POST /topics/orders", `{"records":[{"value":"a","partition":9},{"value":"`+large+`"}]}`, 200,
+		`"error":"topic orders has no partition 9`, `{"partition":0,"offset":0,`)
+	equal(t, c.values("orders"), large)
+}
+
 func TestAnInvalidEnvelopeWritesNothing(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)

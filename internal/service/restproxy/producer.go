@@ -145,22 +145,22 @@ func isRefusal(err error) bool {
 // produceAlone writes records over a new connection, in batches that fit their topic.
 func (s *Service) produceAlone(ctx context.Context, session *session, batch []*kgo.Record) []outcome {
 	outcomes := make([]outcome, len(batch))
-	written := make([]bool, len(batch))
-	err := s.write(ctx, session, batch, func(i int, r *kgo.Record) {
-		outcomes[i] = outcomeOf(r, nil)
-		written[i] = true
+	isSettled := make([]bool, len(batch))
+	err := s.write(ctx, session, batch, func(i int, err error) {
+		outcomes[i] = outcomeOf(batch[i], err)
+		isSettled[i] = true
 	})
 
 	for i := range outcomes {
-		if !written[i] {
+		if !isSettled[i] {
 			outcomes[i].err = err
 		}
 	}
 	return outcomes
 }
 
-// write calls written for each record that was written, and returns why the others were not.
-func (s *Service) write(ctx context.Context, session *session, batch []*kgo.Record, written func(int, *kgo.Record)) error {
+// write calls settle for each record that was written or names a missing partition, and returns why the others were not written.
+func (s *Service) write(ctx context.Context, session *session, batch []*kgo.Record, settle func(int, error)) error {
 	if err := charge(ctx, "a connection to the brokers", clientBytes); err != nil {
 		return err
 	}
@@ -172,24 +172,24 @@ func (s *Service) write(ctx context.Context, session *session, batch []*kgo.Reco
 	defer cl.Close()
 
 	topic := batch[0].Topic
-	if detail, err := lookUp(ctx, cl, topic); err == nil { // the broker may yet create it
-		for _, r := range batch {
-			if err := checkPartition(detail, max(r.Partition, 0)); err != nil {
-				return err
-			}
-		}
-	}
+	detail, err := lookUp(ctx, cl, topic)
+	exists := err == nil // otherwise the broker may yet create it
 
 	w := records.NewWriter(s.running, cl, nil, nil)
 	w.FitBatchesTo(ctx, topic)
 	for i, r := range batch {
+		if err := checkPartition(detail, max(r.Partition, 0)); exists && err != nil {
+			settle(i, err)
+			continue
+		}
+
 		if r.Timestamp.IsZero() { // the response has it
 			r.Timestamp = time.Now().Truncate(time.Millisecond)
 		}
 
 		w.Write(r, func(partition int32, offset int64) {
 			r.Partition, r.Offset = partition, offset
-			written(i, r)
+			settle(i, nil)
 		})
 	}
 	w.Flush()
