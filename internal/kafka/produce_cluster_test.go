@@ -23,14 +23,22 @@ const (
 	batchBytes        = 4 << 10
 )
 
-// protocol is a level of transaction.version, or idempotent.
+// protocol is a level of transaction.version, or one of the constants.
 type protocol int16
 
-const idempotent protocol = -1
+const (
+	idempotent protocol = -1
+	// pipelined is idempotent, with several batches of a partition in flight.
+	pipelined protocol = -2
+)
+
+func (p protocol) isTransactional() bool { return p > 0 }
 
 var (
 	transactional = []protocol{1, 2}
 	allProtocols  = []protocol{idempotent, 1, 2}
+	// modelProtocols are compared with the model.
+	modelProtocols = []protocol{pipelined, idempotent, 1, 2}
 )
 
 // cluster is in a bubble, and has the topics a and b.
@@ -144,8 +152,12 @@ func (c *cluster) openWith(codec kgo.CompressionCodec) *writer {
 		BufferBytes: c.bufferBytes,
 		Partitioner: partitionByKey,
 	}
-	if c.protocol != idempotent {
+	if c.protocol.isTransactional() {
 		o.TransactionalID = "id"
+	}
+	if c.protocol == pipelined {
+		o.Bulk = true
+		o.BufferBytes *= 4
 	}
 
 	opened, err := produce.Open(c.Context(), o)

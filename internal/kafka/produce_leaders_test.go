@@ -141,7 +141,7 @@ func TestARefusalLeadsToTheNewLeaderWithoutMetadata(t *testing.T) {
 }
 
 func TestRefusedBatchesAreSplitAndArriveOnceAndInOrder(t *testing.T) {
-	withBroker(t, allProtocols, func(c *cluster) {
+	withBroker(t, modelProtocols, func(c *cluster) {
 		c.limitBatches(3000)
 		faults := []klamm.Fault{
 			{API: "Produce", DropAnswer: true, Times: 3},

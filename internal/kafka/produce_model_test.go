@@ -18,7 +18,7 @@ var codecs = []kgo.CompressionCodec{
 }
 
 func TestRecordsArriveOnceAndInOrderWhenRequestsFail(t *testing.T) {
-	withBroker(t, allProtocols, func(c *cluster) {
+	withBroker(t, modelProtocols, func(c *cluster) {
 		faults := []klamm.Fault{
 			{API: "Produce", DropAnswer: true},
 			{API: "Produce", DropRequest: true},
@@ -42,7 +42,7 @@ func TestRecordsArriveOnceAndInOrderWhenRequestsFail(t *testing.T) {
 }
 
 func TestRecordsArriveOnceAndInOrderWhenNodesFail(t *testing.T) {
-	withEach(t, allProtocols, func(c *cluster) {
+	withEach(t, modelProtocols, func(c *cluster) {
 		nodes := c.startNodes(3)
 		c.compareWithModel(passes()*3, func(step int) (undo func()) {
 			id := int32(1 + step%3)
@@ -52,11 +52,27 @@ func TestRecordsArriveOnceAndInOrderWhenNodesFail(t *testing.T) {
 				nodes.Start(id)
 				nodes.InSync(c, "a")
 				nodes.InSync(c, "b")
-				if c.protocol != idempotent {
+				if c.protocol.isTransactional() {
 					nodes.InSync(c, "__transaction_state")
 				}
 			}
 		})
+	})
+}
+
+// Random faults hit any of the batches in flight, so that the later ones arrive behind a gap or are repeated.
+func TestPipelinedBatchesArriveOnceAndInOrder(t *testing.T) {
+	withBroker(t, []protocol{pipelined}, func(c *cluster) {
+		c.maxBatchBytes = batchBytes * 3 / 4
+		faults := []klamm.Fault{{DropAnswer: true}, {DropRequest: true}, {Error: "NOT_ENOUGH_REPLICAS"}, {Error: "REQUEST_TIMED_OUT"}}
+		for i, fault := range faults {
+			fault.API = "Produce"
+			fault.Probability = 0.04
+			fault.Seed = uint64(i)
+			c.inject(fault)
+		}
+
+		c.compareWithModel(passes()*12, func(int) (undo func()) { return func() {} })
 	})
 }
 
@@ -82,7 +98,7 @@ func (c *cluster) compareWithModel(steps int, disturb func(step int) (undo func(
 		records = append(records, appendRandom(w, rng)...)
 
 		isLast := step%4 == 3
-		if !isLast || c.protocol == idempotent {
+		if !isLast || !c.protocol.isTransactional() {
 			c.must(w.Commit(c.Context()))
 			addToModel(want, records)
 		} else if rng.IntN(2) == 0 {

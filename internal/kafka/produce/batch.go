@@ -31,6 +31,8 @@ type batch struct {
 	started      time.Time
 	lingerEnd    time.Time
 	sealed       bool // it has been sent, so it must not change
+	isFollower   bool // its last attempt was sent behind another batch
+	hasReturned  bool // from its last attempt
 
 	// encoding guards what follows. A full batch is encoded in the background, perhaps until after its turn has come.
 	encoding      sync.Mutex

@@ -2,9 +2,10 @@ package produce
 
 import (
 	"context"
+	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 const defaultReplicationTimeout = 5 * time.Second
@@ -16,6 +17,10 @@ type request struct {
 	bytes   int // of the batches
 	// throttle is how long the leader wants no other request.
 	throttle time.Duration
+
+	// issued is closed when no later request can overtake this one. It is nil unless the writer pipelines.
+	issued chan struct{}
+	after  []<-chan struct{} // those of the requests with the previous batches
 }
 
 // result is the outcome of an attempt to write a batch.
@@ -32,11 +37,15 @@ type topicPartition struct {
 	partition int32
 }
 
-func newRequest(o *Options) *request {
-	return &request{
-		Request: Request{Timeout: o.ReplicationTimeout, TransactionalID: o.TransactionalID},
+func (w *Writer) newRequest() *request {
+	q := &request{
+		Request: Request{Timeout: w.o.ReplicationTimeout, TransactionalID: w.o.TransactionalID},
 		batches: map[topicPartition]*batch{},
 	}
+	if w.pipelines() {
+		q.issued = make(chan struct{})
+	}
+	return q
 }
 
 // add is called with the writer's mu held.
@@ -45,12 +54,26 @@ func (q *request) add(b *batch) {
 	q.batches[topicPartition{t.name, p.index}] = b
 	q.bytes += b.bytes
 	q.Appends = append(q.Appends, Append{Topic: t.name, TopicID: t.id, Partition: p.index})
+
+	if b.isFollower {
+		q.after = append(q.after, p.lastIssued)
+	}
+	p.lastIssued = q.issued
 }
 
 // deliver sets the result of each batch, which must be encoded.
-func (q *request) deliver(ctx context.Context, leader *kgo.Broker) {
+func (q *request) deliver(ctx context.Context, leader kmsg.Requestor) {
 	for i, a := range q.Appends {
 		q.Appends[i].Batches = q.batches[topicPartition{a.Topic, a.Partition}].encoded
+	}
+
+	if q.issued != nil {
+		issued := sync.OnceFunc(func() { close(q.issued) })
+		defer issued() // the request may fail before
+		leader = orderedRequestor{leader: leader, issued: issued}
+	}
+	for _, issued := range q.after {
+		<-issued
 	}
 
 	response, err := q.Send(ctx, leader)

@@ -30,24 +30,30 @@ type leader struct {
 // dispatch sends a request to each leader that is free and has a batch that is due. Whatever may make one due calls it, and the
 // timer does for those that only have to wait. mu is held.
 func (w *Writer) dispatch() {
+	for w.dispatchOnce() && w.pipelines() {
+	}
+}
+
+// dispatchOnce sends at most one batch of each partition, and reports whether there was any. mu is held.
+func (w *Writer) dispatchOnce() bool {
 	now := time.Now()
 	requests := map[*leader]*request{}
 
 	for _, p := range w.pending {
 		if w.failure != nil {
-			return
+			return false
 		}
 		if w.isDue(p, now) && requests[p.leader] == nil {
-			requests[p.leader] = newRequest(&w.o)
+			requests[p.leader] = w.newRequest()
 		}
 	}
 	if w.failure != nil {
-		return
+		return false
 	}
 
 	// The other batches of these leaders need not linger, because they cost no request.
 	for _, p := range w.pending {
-		if requests[p.leader] == nil || p.inFlight || p.outdated || p.retryAt.After(now) {
+		if requests[p.leader] == nil || p.inFlight > 0 && !p.canFollow() || p.outdated || p.retryAt.After(now) {
 			continue
 		}
 
@@ -56,7 +62,7 @@ func (w *Writer) dispatch() {
 				continue
 			}
 			w.start(p.leader, requests[p.leader])
-			requests[p.leader] = newRequest(&w.o)
+			requests[p.leader] = w.newRequest()
 		}
 		requests[p.leader].add(w.takeBatch(p))
 	}
@@ -64,6 +70,7 @@ func (w *Writer) dispatch() {
 	for l, q := range requests {
 		w.start(l, q)
 	}
+	return len(requests) > 0
 }
 
 // start sends a request in the background. mu is held.
@@ -75,7 +82,7 @@ func (w *Writer) start(l *leader, q *request) {
 // isDue reports whether a partition's oldest batch should be sent now. If not, it makes sure that another dispatch follows.
 func (w *Writer) isDue(p *partition, now time.Time) bool {
 	switch {
-	case p.inFlight:
+	case p.inFlight > 0 && !p.canFollow():
 		return false
 	case p.retryAt.After(now):
 		w.dispatchAt(p.retryAt)
@@ -128,19 +135,22 @@ func (w *Writer) onTimer() {
 	w.dispatch()
 }
 
-// takeBatch returns a partition's oldest batch for a request. mu is held.
+// takeBatch returns a partition's oldest batch that is not in flight, for a request. mu is held.
 func (w *Writer) takeBatch(p *partition) *batch {
 	if b := p.batches[0]; !b.sealed && b.builder.Size() > p.topic.batchBytes && b.builder.Count() > 1 {
 		w.split(p)
 	}
 
-	b := p.batches[0]
+	b := p.batches[p.inFlight]
 	if !b.sealed {
 		b.sealed = true
 		w.queuedBytes -= b.bytes
 	}
 
-	p.inFlight = true
+	b.isFollower = p.inFlight > 0
+	b.hasReturned = false
+	p.inFlight++
+	p.sentTo = p.leader
 	p.topic.ageChecked = false
 	if p.topic.sticky == p {
 		p.topic.sticky = nil
@@ -188,7 +198,8 @@ func (w *Writer) deliver(l *leader, q *request) {
 			written += b.bytes
 			age = max(age, now.Sub(b.lingerEnd))
 		}
-		w.handleResult(b)
+		b.hasReturned = true
+		w.settle(b.partition)
 	}
 	w.window.adapt(written, age, q.throttle)
 
@@ -210,14 +221,13 @@ func (w *Writer) compressorFor(b *batch) kgo.Compressor {
 	return stronger
 }
 
-// handleResult ends an attempt to write a batch. mu is held.
-func (w *Writer) handleResult(b *batch) {
+// handleFailure decides what becomes of a partition's oldest batch after an attempt has failed. mu is held.
+func (w *Writer) handleFailure(b *batch) {
 	p, err := b.partition, b.result.err
-	defer func() { p.inFlight = false }() // until then, a failure leaves the batch alone
 
 	switch {
-	case err == nil:
-		w.acknowledge(b)
+	case b.isFollower && errors.Is(err, kerr.OutOfOrderSequenceNumber):
+		// It may have arrived before the previous batch, which is written by now. The next dispatch repeats it.
 	case isTooLarge(err) && b.builder.Count() > 1:
 		// takeBatch splits it (KIP-126). If an earlier attempt has arrived after all, the broker refuses the pieces' sequences.
 		p.topic.batchBytes = min(p.topic.batchBytes, b.builder.Size()/2)
@@ -261,7 +271,7 @@ func (w *Writer) retryLater(p *partition, err error) {
 	if p.attempts == nil {
 		p.attempts = w.newAttempts()
 	}
-	if p.inFlight {
+	if p.inFlight > 0 {
 		p.attempts.sent++
 	}
 

@@ -65,10 +65,15 @@ type partition struct {
 	leaderEpoch int32
 
 	batches       []*batch // oldest first
-	inFlight      bool     // the oldest is in a request
+	inFlight      int      // so many of the oldest are in requests, or wait for the result of one that is
 	sequence      int32    // of the next record
 	end           int64    // the offset after the last acknowledged record
 	inTransaction bool     // it has been added with AddPartitionsToTxn
+
+	// These are for several batches in flight.
+	isFlowing  bool            // its leader has acknowledged the last batch, and more were waiting
+	sentTo     *leader         // of the batches in flight
+	lastIssued <-chan struct{} // of the request with the latest of them
 
 	// These are about the oldest batch, once it has failed.
 	attempts *attempts
@@ -264,6 +269,7 @@ func (w *Writer) setLeader(p *partition, to leadership) {
 
 	p.leader = w.leaders[to.id]
 	p.leaderEpoch = to.epoch
+	p.isFlowing = p.isFlowing && p.leader == p.sentTo
 }
 
 // anyPartition returns a random partition. It prefers one whose leader is free, and then one that has a leader.

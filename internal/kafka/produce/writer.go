@@ -4,6 +4,7 @@
 // which would take a fifth of a join's time. A Writer encodes a record into its batch at once, and forgets it.
 //
 // A partition has one batch in flight, which is repeated unchanged, so brokers recognize a duplicate and nothing is reordered.
+// With Options.Bulk and idempotence it has up to five. After a failure, all of them are repeated in their order.
 // Only a batch that is refused for its size is split. By default, a writer recovers from nothing else: the caller closes it
 // and starts over from what it has committed. The next writer settles a transaction that was in doubt.
 //
@@ -62,8 +63,8 @@ type Options struct {
 	// BufferBytes limits the records that are not yet acknowledged; 0 means 16 MiB, the most. A larger record is sent alone.
 	BufferBytes int
 	// Bulk favors throughput, for a writer without transactions. It uses all of the buffer from the first record on, although a
-	// quota may then hold back many records for long, and has several requests for different partitions in flight to a leader
-	// until that asks for a long pause.
+	// quota may then hold back many records for long, and has several requests in flight to a leader until that asks for a
+	// long pause.
 	Bulk bool
 	// StrongerCodecs are tried in turn for a record that a broker refuses for its size.
 	StrongerCodecs []kgo.CompressionCodec
@@ -281,7 +282,7 @@ func (w *Writer) enqueue(p *partition, r *kgo.Record, ticket Ticket) {
 		return
 	}
 
-	followsFullBatch := b.builder.Count() == 1 && len(p.batches) > 1 && !p.inFlight
+	followsFullBatch := b.builder.Count() == 1 && len(p.batches) > 1 && (p.inFlight == 0 || p.canFollow())
 	if followsFullBatch || !wasHurried && w.isHurried() {
 		w.dispatch()
 	}
@@ -374,10 +375,12 @@ func (w *Writer) dropBatches() {
 	w.bufferedBytes = 0
 
 	for _, p := range w.pending {
-		if p.inFlight {
-			w.report(w.failure, p.batches[1:]...)
-			p.batches = p.batches[:1]
-			w.bufferedBytes += p.batches[0].bytes
+		if p.inFlight > 0 {
+			w.report(w.failure, p.batches[p.inFlight:]...)
+			p.batches = p.batches[:p.inFlight]
+			for _, b := range p.batches {
+				w.bufferedBytes += b.bytes
+			}
 			inFlight = append(inFlight, p)
 			continue
 		}
