@@ -24,7 +24,8 @@ type writeFailure struct {
 	err    error
 	// answer is err with the broker's own words, or nil.
 	answer *produce.ExplainedError
-	// culprits has a line for each record for which the broker has refused the batch.
+	// invalid has the numbers of the records for which the broker has refused the batch, and culprits a line for the first ones.
+	invalid  []int64
 	culprits []string
 }
 
@@ -42,11 +43,28 @@ func newWriteFailure(o produce.Outcome) *writeFailure {
 
 	for _, culprit := range o.Culprits {
 		i := int(culprit.RelativeOffset)
-		if i >= 0 && i < len(o.Tickets) && culprit.ErrorMessage != nil && len(f.culprits) < maxCulprits {
+		if i < 0 || i >= len(o.Tickets) {
+			continue
+		}
+
+		f.invalid = append(f.invalid, o.Tickets[i].Number)
+		if culprit.ErrorMessage != nil && len(f.culprits) < maxCulprits {
 			f.culprits = append(f.culprits, fmt.Sprintf("record %d: %s", o.Tickets[i].Number, *culprit.ErrorMessage))
 		}
 	}
 	return f
+}
+
+// Invalid returns the numbers of the records, from 1, for which a broker has refused the first batch that failed. If there are
+// any, no record that has failed is in a topic, so the others may be written again.
+func (w *Writer) Invalid() []int64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if w.failure == nil || w.inDoubt > 0 {
+		return nil
+	}
+	return w.failure.invalid
 }
 
 // Failure returns the failure for Err, or nil. to is the destination of the records.

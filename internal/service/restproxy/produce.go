@@ -212,7 +212,7 @@ func (q *request) produceEnvelope(ctx context.Context, e envelope, f format) (re
 		return nil, nil, invalid("the request names a schema, but the format %s has none; use avro, protobuf or jsonschema", f)
 	}
 
-	outcomes := q.service.produce(ctx, session, e.records)
+	outcomes := q.service.produce(ctx, session, e.records, listRetries)
 	if !slices.ContainsFunc(outcomes, func(o outcome) bool { return o.err == nil }) {
 		return nil, nil, produceProblem(outcomes[0].err, topic)
 	}

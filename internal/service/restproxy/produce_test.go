@@ -307,18 +307,49 @@ func TestV3AnswersEachRecordOfAStreamAtOnce(t *testing.T) {
 	p.stop() // an open stream does not hold it up
 }
 
-func TestV3KeepsTheOrderOfALongStream(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t)
-	c.createTopic("orders", 1)
-	p := c.startProxy().as(typeJSON)
-
+// routeV3 returns the route for a topic's records, from the list of clusters.
+func routeV3(t *testing.T, list, topic string) string {
 	var clusters struct {
 		Data []struct {
 			ID string `json:"cluster_id"`
 		}
 	}
-	decodeJSON(t, p.expect("GET /v3/clusters", "", 200), &clusters)
+	decodeJSON(t, list, &clusters)
+	return "POST /v3/clusters/" + clusters.Data[0].ID + "/topics/" + topic + "/records"
+}
+
+func TestV3FailsOnlyTheRecordsThatABrokerRefuses(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.createTopic("compacted", 1, "cleanup.policy=compact")
+	p := c.startProxy().as(typeJSON)
+
+	lacksKey := func(i int) bool { return i%700 == 3 }
+	var body strings.Builder
+	var want []string
+	for i := range 2000 {
+		key := "null"
+		if !lacksKey(i) {
+			key = fmt.Sprintf(`{"type":"JSON","data":%d}`, i)
+			want = append(want, fmt.Sprint(i))
+		}
+		fmt.Fprintf(&body, `{"key":%s,"value":{"type":"JSON","data":%d}}`, key, i)
+	}
+
+	lines := p.expect(routeV3(t, p.expect("GET /v3/clusters", "", 200), "compacted"), body.String(), 200)
+	for i, line := range strings.Split(strings.TrimSpace(lines), "\n") {
+		if strings.Contains(line, `"error_code":200`) == lacksKey(i) {
+			t.Fatalf("record %d has the result %s", i, line)
+		}
+	}
+	equal(t, c.values("compacted"), want...)
+}
+
+func TestV3KeepsTheOrderOfALongStream(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.createTopic("orders", 1)
+	p := c.startProxy().as(typeJSON)
 
 	var body bytes.Buffer
 	var want []string
@@ -331,7 +362,7 @@ func TestV3KeepsTheOrderOfALongStream(t *testing.T) {
 		fmt.Fprintf(&body, `{"value":{"data":%q,"type":"STRING"}}`, value)
 	}
 
-	response := p.open("POST /v3/clusters/"+clusters.Data[0].ID+"/topics/orders/records", io.MultiReader(&body))
+	response := p.open(routeV3(t, p.expect("GET /v3/clusters", "", 200), "orders"), io.MultiReader(&body))
 	results := json.NewDecoder(response.Body)
 	for i, value := range want {
 		var result struct {

@@ -16,10 +16,17 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/process/budget"
 )
 
 // maxSharedRecordBytes is the largest record that surely fits into a batch of a session's producer.
 const maxSharedRecordBytes = 900_000
+
+// Records that a broker has refused because of another one in their batch are written again without it, up to so many times.
+const (
+	listRetries   = 0 // the records of a list belong together
+	streamRetries = 8 // those of v3 do not, and the proxy decides which of them share a batch
+)
 
 // outcome is what became of a record.
 type outcome struct {
@@ -37,17 +44,17 @@ func outcomeOf(r *kgo.Record, err error) outcome {
 //
 // Requests share a producer, and so its batches. A broker refuses a whole batch for one record, and the producer then fails all
 // that follow it. So refused records get a second try on a connection of their own, which also learns the broker's reason.
-func (s *Service) produce(ctx context.Context, session *session, batch []*kgo.Record) []outcome {
+func (s *Service) produce(ctx context.Context, session *session, batch []*kgo.Record, retries int) []outcome {
 	var outcomes []outcome
 	if slices.ContainsFunc(batch, func(r *kgo.Record) bool { return records.Size(r) > maxSharedRecordBytes }) {
-		outcomes = s.produceAlone(ctx, session, batch)
+		outcomes = s.produceAlone(ctx, session, batch, retries)
 	} else {
 		requested := client.Map(batch, func(r *kgo.Record) int32 { return r.Partition }) // the producer overwrites them
 		if len(batch) > 0 {
 			session.offer(ctx, batch[0].Topic)
 		}
 		outcomes = s.produceShared(session, batch)
-		s.retryRefused(ctx, session, batch, requested, outcomes)
+		s.retryRefused(ctx, session, batch, requested, outcomes, retries)
 	}
 
 	failed := 0
@@ -98,7 +105,7 @@ func (s *Service) produceShared(session *session, batch []*kgo.Record) []outcome
 
 // retryRefused produces the records again that a broker has certainly not written, and updates their outcomes.
 func (s *Service) retryRefused(ctx context.Context, session *session, batch []*kgo.Record, requested []int32,
-	outcomes []outcome) {
+	outcomes []outcome, retries int) {
 	if !slices.ContainsFunc(outcomes, func(o outcome) bool { return o.err != nil }) {
 		return
 	}
@@ -130,7 +137,7 @@ func (s *Service) retryRefused(ctx context.Context, session *session, batch []*k
 			Topic: r.Topic, Partition: requested[i], Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: r.Timestamp,
 		})
 	}
-	for i, o := range s.produceAlone(ctx, session, again) {
+	for i, o := range s.produceAlone(ctx, session, again, retries) {
 		outcomes[indexes[i]] = o
 	}
 }
@@ -143,31 +150,49 @@ func isRefusal(err error) bool {
 }
 
 // produceAlone writes records over a new connection, in batches that fit their topic.
-func (s *Service) produceAlone(ctx context.Context, session *session, batch []*kgo.Record) []outcome {
+func (s *Service) produceAlone(ctx context.Context, session *session, batch []*kgo.Record, retries int) []outcome {
 	outcomes := make([]outcome, len(batch))
 	isSettled := make([]bool, len(batch))
-	err := s.write(ctx, session, batch, func(i int, err error) {
+	invalid, err := s.write(ctx, session, batch, func(i int, err error) {
 		outcomes[i] = outcomeOf(batch[i], err)
 		isSettled[i] = true
 	})
 
+	var valid []int
 	for i := range outcomes {
-		if !isSettled[i] {
-			outcomes[i].err = err
+		if isSettled[i] {
+			continue
+		}
+
+		outcomes[i].err = err
+		if len(invalid) > 0 && !slices.Contains(invalid, i) {
+			valid = append(valid, i)
+		}
+	}
+
+	if len(valid) > 0 && retries > 0 {
+		again := client.Map(valid, func(i int) *kgo.Record { return batch[i] })
+		for i, o := range s.produceAlone(ctx, session, again, retries-1) {
+			outcomes[valid[i]] = o
 		}
 	}
 	return outcomes
 }
 
 // write calls settle for each record that was written or names a missing partition, and returns why the others were not written.
-func (s *Service) write(ctx context.Context, session *session, batch []*kgo.Record, settle func(int, error)) error {
+// invalid has the indexes of those that a broker has named as the reason.
+func (s *Service) write(
+	ctx context.Context, session *session, batch []*kgo.Record, settle func(int, error),
+) (invalid []int, _ error) {
+	ctx, account := budget.Scope(ctx)
+	defer account.Close()
 	if err := charge(ctx, "a connection to the brokers", clientBytes); err != nil {
-		return err
+		return nil, err
 	}
 
 	cl, err := session.client.Config.Connect(ctx, records.FixedPartitioner(), kgo.AllowAutoTopicCreation())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer cl.Close()
 
@@ -177,6 +202,8 @@ func (s *Service) write(ctx context.Context, session *session, batch []*kgo.Reco
 
 	w := records.NewWriter(s.running, cl, nil, nil)
 	w.FitBatchesTo(ctx, topic)
+
+	var sent []int
 	for i, r := range batch {
 		if err := checkPartition(detail, max(r.Partition, 0)); exists && err != nil {
 			settle(i, err)
@@ -187,6 +214,7 @@ func (s *Service) write(ctx context.Context, session *session, batch []*kgo.Reco
 			r.Timestamp = time.Now().Truncate(time.Millisecond)
 		}
 
+		sent = append(sent, i)
 		w.Write(r, func(partition int32, offset int64) {
 			r.Partition, r.Offset = partition, offset
 			settle(i, nil)
@@ -195,7 +223,7 @@ func (s *Service) write(ctx context.Context, session *session, batch []*kgo.Reco
 	w.Flush()
 	w.Close()
 
-	return writeProblemOf(w, topic)
+	return client.Map(w.Invalid(), func(number int64) int { return sent[number-1] }), writeProblemOf(w, topic)
 }
 
 // writeProblemOf returns why a writer has failed, or nil.

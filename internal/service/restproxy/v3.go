@@ -134,7 +134,7 @@ func (q *request) produceUploads(ctx context.Context, uploads []*upload, key ide
 		return
 	}
 
-	for i, o := range q.service.produce(ctx, session, batch) {
+	for i, o := range q.service.produce(ctx, session, batch, streamRetries) {
 		u := valid[i]
 		if o.err != nil {
 			u.err = produceProblem(o.err, converter.topic)
