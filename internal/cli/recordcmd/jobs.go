@@ -9,8 +9,8 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 )
 
-// jobsAtOnce keeps batches small, because a worker gets the whole batch of each job.
-const jobsAtOnce = 200
+// jobBatchBytes keeps batches small, because each fetch of a worker decompresses the whole batch of its jobs.
+const jobBatchBytes = 32 << 10
 
 // SendJobs returns klamm queue send, which is klamm produce for a queue.
 func SendJobs(a *app.App) *cobra.Command {
@@ -48,7 +48,7 @@ func SendJobs(a *app.App) *cobra.Command {
 		return p.run(c, []kgo.Opt{
 			kgo.RecordPartitioner(records.KeepPartitions(kgo.StickyKeyPartitioner(nil))),
 			kgo.ProducerLinger(0),
-			kgo.MaxBufferedRecords(jobsAtOnce),
+			kgo.ProducerBatchMaxBytes(jobBatchBytes),
 		})
 	}
 	return c
