@@ -19,6 +19,9 @@ const (
 	isRealPostgres = `SELECT version() LIKE 'PostgreSQL %' AND current_setting('server_version_num')::int >= 110000
 		AND to_regproc('pg_catalog.pg_control_system') IS NOT NULL`
 
+	// readArrayNulls overrides a server's setting with which the element NULL of an array would be stored as a text.
+	readArrayNulls = "SET LOCAL array_nulls = on"
+
 	// bulkTable returns the fields of BulkShape for table t. COPY ignores rules, and fails with row-level security and
 	// for most views.
 	bulkTable = `(SELECT relkind IN ('r', 'p') AND NOT relhasrules AND NOT relrowsecurity FROM pg_class WHERE oid = t),

@@ -220,7 +220,12 @@ func (db *DB) BeginWrite(ctx context.Context) (*sql.Tx, error) {
 		return tx, err
 	}
 
-	if _, err := tx.ExecContext(ctx, fmt.Sprintf(db.limitIdle, idleLimit(db.env.Config).Milliseconds())); err != nil {
+	settings := fmt.Sprintf(db.limitIdle, idleLimit(db.env.Config).Milliseconds())
+	if db.writesInBulk {
+		settings += "; " + readArrayNulls
+	}
+
+	if _, err := tx.ExecContext(ctx, settings); err != nil {
 		_ = tx.Rollback()
 		return nil, err
 	}

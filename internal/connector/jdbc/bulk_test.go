@@ -363,3 +363,13 @@ func TestRowLevelSecurityChecksEachRowOfTheArrays(t *testing.T) {
 		f.equal(f.contents(), "(1,a) (2,d) (3,e)")
 	})
 }
+
+func TestNullsStayNullOnAServerWithoutArrayNulls(t *testing.T) {
+	eachPostgres(t, func(f *fixture) {
+		f.exec("CREATE TABLE $T (id int PRIMARY KEY, name text)")
+		f.url += "&options=-c%20array_nulls%3Doff"
+
+		f.mustPut(upserts, f.record(person, 1, nil), f.record(person, 2, "NULL"))
+		f.equal(f.contents(), "(1,) (2,NULL)")
+	})
+}
