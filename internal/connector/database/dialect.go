@@ -184,7 +184,7 @@ func (db *DB) BindInstant(t time.Time, c Column) any {
 		return t.UnixMilli()
 	}
 	if !db.IsZoned(c.Type) {
-		return t.UTC().Format(timestampLayout)
+		return db.formatWithEra(t.UTC(), timestampLayout, "")
 	}
 	return db.Bind(connect.TimestampSchema(), t, c)
 }
@@ -211,13 +211,22 @@ const timestampLayout = "2006-01-02 15:04:05.999999"
 func (db *DB) formatTime(s *connect.Schema, t time.Time, c Column) string {
 	switch {
 	case s.Name == connect.DateName && (db.zonedType == "" || !db.IsZoned(c.Type)):
-		return t.UTC().Format(time.DateOnly)
+		return db.formatWithEra(t.UTC(), time.DateOnly, "")
 	case s.Name == connect.TimeName:
 		return t.UTC().Format("15:04:05.999") + db.utcSuffix(c.Type)
 	case db.IsZoned(c.Type):
-		return t.In(db.sessionOffset()).Format(timestampLayout) + db.utcSuffix(c.Type)
+		return db.formatWithEra(t.In(db.sessionOffset()), timestampLayout, db.utcSuffix(c.Type))
 	}
-	return t.In(db.Zone).Format(timestampLayout)
+	return db.formatWithEra(t.In(db.Zone), timestampLayout, "")
+}
+
+// formatWithEra formats a time with a layout that begins with the year, and appends the text of a zone. PostgreSQL has no
+// year 0 and no negative ones.
+func (d *Dialect) formatWithEra(t time.Time, layout, zone string) string {
+	if year := t.Year(); year < 1 && d.bindsText {
+		return fmt.Sprintf("%04d%s%s BC", 1-year, t.Format(strings.TrimPrefix(layout, "2006")), zone)
+	}
+	return t.Format(layout) + zone
 }
 
 // IsZoned reports whether a timestamp type holds points in time, and not the readings of a local clock.

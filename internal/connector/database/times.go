@@ -201,23 +201,18 @@ func (db *DB) instantText(kind timeKind, t time.Time, columnType string) (string
 		kind = kindTimestamp
 	}
 
-	layout := "-01-02 15:04:05.999999999"
+	layout := time.DateTime + ".999999999"
 	if kind == kindDate {
-		layout = "-01-02"
+		layout = time.DateOnly
 	}
 	if zoned {
 		t = t.In(db.sessionOffset())
 	}
-	rest := t.Format(layout) + db.utcSuffix(columnType)
 
-	switch year := t.Year(); {
-	case year < 1 && db.bindsText:
-		return fmt.Sprintf("%04d%s BC", 1-year, rest), nil
-	case (year < 0 || year > 9999) && !db.bindsText:
+	if year := t.Year(); (year < 0 || year > 9999) && !db.bindsText {
 		return "", fmt.Errorf("%s has only the years up to 9999, and none before Christ", db.Name)
-	default:
-		return fmt.Sprintf("%04d%s", year, rest), nil
 	}
+	return db.formatWithEra(t, layout, db.utcSuffix(columnType)), nil
 }
 
 // clockText spells a count of units as hours, minutes and seconds. It may be negative, or longer than a day.

@@ -31,6 +31,27 @@ func TestJavasNamesOfZones(t *testing.T) {
 	}
 }
 
+func TestConnectsDatesBeforeChristHaveTheirEra(t *testing.T) {
+	pg := &DB{Dialect: postgres(), Zone: time.FixedZone("", 3600)}
+	for _, c := range []struct {
+		schema *connect.Schema
+		column string
+		value  time.Time
+		want   string
+	}{
+		{connect.DateSchema(), "date", time.Date(-43, 3, 15, 0, 0, 0, 0, time.UTC), "0044-03-15 BC"},
+		{connect.DateSchema(), "date", time.Date(1, 1, 1, 0, 0, 0, 0, time.UTC), "0001-01-01"},
+		{connect.TimestampSchema(), "timestamptz", time.Date(0, 2, 29, 12, 0, 0, 0, time.UTC), "0001-02-29 12:00:00 BC"},
+		{connect.TimestampSchema(), "timestamp", time.Date(-43, 3, 15, 12, 0, 0, 5e6, time.UTC), "0044-03-15 13:00:00.005 BC"},
+		{connect.TimestampSchema(), "timestamp", time.Date(0, 12, 31, 23, 0, 0, 0, time.UTC), "0001-01-01 00:00:00"},
+	} {
+		got, err := pg.Parameter(c.schema, c.value, Column{Type: c.column})
+		if got != c.want || err != nil {
+			t.Errorf("%v into %s gives %q and %v, want %q", c.value, c.column, got, err, c.want)
+		}
+	}
+}
+
 func TestDebeziumsValuesBecomeWhatTheyMean(t *testing.T) {
 	zone := time.FixedZone("", 3600)
 	pg, my := &DB{Dialect: postgres(), Zone: zone}, &DB{Dialect: mysql(), Zone: zone}
