@@ -62,6 +62,14 @@ func (db *DB) Parameter(s *connect.Schema, v any, c Column) (any, error) {
 		if db.bindsText && (columnType == "bit" || columnType == "varbit") {
 			return map[bool]string{false: "0", true: "1"}[value], nil
 		}
+	case float32:
+		if db.needsInteger(float64(value), columnType) {
+			return db.Argument(int64(value)), nil
+		}
+	case float64:
+		if db.needsInteger(value, columnType) {
+			return db.Argument(int64(value)), nil
+		}
 	case []byte:
 		if s.Name == bitsName && !isBinary(columnType) {
 			return db.bitsParameter(s, value, columnType), nil
@@ -85,6 +93,9 @@ func (db *DB) Converter(s *connect.Schema, c Column) func(v any) (any, error) {
 	_, isTime := timeTypeOf(s)
 	isPlain := !isTime && s.Name != jsonName && !holdsDays(columnType) && !holdsClock(columnType) &&
 		columnType != "bit" && columnType != "varbit"
+	if s.Type == connect.TypeFloat32 || s.Type == connect.TypeFloat64 {
+		isPlain = isPlain && !isPostgresInteger(columnType)
+	}
 
 	return func(v any) (any, error) {
 		switch v.(type) {
@@ -95,6 +106,15 @@ func (db *DB) Converter(s *connect.Schema, c Column) func(v any) (any, error) {
 		}
 		return db.Parameter(s, v, c)
 	}
+}
+
+// needsInteger reports whether a float has to be written as an integer. PostgreSQL refuses a text such as 2e+06 for one.
+func (d *Dialect) needsInteger(f float64, columnType string) bool {
+	return d.bindsText && isPostgresInteger(columnType) && f == math.Trunc(f) && f >= -(1<<63) && f < 1<<63
+}
+
+func isPostgresInteger(columnType string) bool {
+	return columnType == "int2" || columnType == "int4" || columnType == "int8"
 }
 
 // baseType returns the name of a type in lower case and without its size, which SQLite reports as it was declared.

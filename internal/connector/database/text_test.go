@@ -5,7 +5,35 @@ import (
 	"math"
 	"strings"
 	"testing"
+
+	"github.com/klamm/klamm/connect"
 )
+
+func TestWholeFloatsFitAColumnOfIntegers(t *testing.T) {
+	pg := &DB{Dialect: postgres()}
+	for _, c := range []struct {
+		value        any
+		column, want string
+	}{
+		{2e6, "int4", "2000000"},
+		{float32(-1 << 30), "int8", "-1073741824"},
+		{float64(math.MinInt64), "int8", "-9223372036854775808"},
+		{float64(1 << 63), "int8", "9.223372036854776e+18"},
+		{1.5, "int8", "1.5"},
+		{math.NaN(), "int8", "NaN"},
+		{2e6, "text", "2e+06"},
+	} {
+		schema := &connect.Schema{Type: connect.TypeFloat64}
+		if _, isNarrow := c.value.(float32); isNarrow {
+			schema.Type = connect.TypeFloat32
+		}
+
+		parameter, err := pg.Converter(schema, Column{Type: c.column})(c.value)
+		if got := pg.Argument(parameter); got != c.want || err != nil {
+			t.Errorf("%v into %s gives %q and %v, want %q", c.value, c.column, got, err, c.want)
+		}
+	}
+}
 
 func FuzzNumbersAreSpelledAsByFmt(f *testing.F) {
 	for _, x := range []float64{0, 0.1, 1e-5, 123456, 1e6, 1e20, 1e21, 5e-324, math.NaN(), math.Inf(1), math.Inf(-1)} {
