@@ -81,6 +81,20 @@ func TestInsertsReachAPushQueryUntilItIsClosed(t *testing.T) {
 	s.want(s.do("/inserts-stream", strings.NewReader("{\"target\": \"orders\"}\n{\"amout\": 1}")), "has no column amout")
 }
 
+func TestInsertsUseTheLastOfTwoFieldsAndNameBadText(t *testing.T) {
+	s := newCluster(t).start()
+	s.run(orders)
+
+	for row, want := range map[string]string{
+		`{"amount": "many", "id": "a", "amount": 2}`: `{"status":"ok","seq":0}`,
+		"{\"id\": \"Zo\xeb\"}":                       "the line is not valid UTF-8",
+		`{"id": "b",}`:                               "the line is not a JSON object",
+	} {
+		s.want(s.do("/inserts-stream", strings.NewReader("{\"target\": \"orders\"}\n"+row)), want)
+	}
+	s.want(s.do("/query-stream", script("SELECT * FROM orders"), "Accept", "application/json"), "},\n[\"a\",2]]")
+}
+
 func TestConnectorsGoToConnectWithTheCallersLogin(t *testing.T) {
 	worker := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch user, _, _ := r.BasicAuth(); {

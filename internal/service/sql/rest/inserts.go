@@ -232,14 +232,13 @@ type rowReader struct {
 	expansion format.Expansion
 
 	columns map[string]int // by the names that rows have used
-	fields  []field        // of the current row
+	values  [][]byte       // the JSON for each column of the current row, or nil
 }
-
-// field is a member of a row's object.
-type field struct{ name, value []byte }
 
 func newRowReader(inserter *engine.Inserter) *rowReader {
 	r := &rowReader{Inserter: inserter, scope: inserter.Target.Scope(""), codecs: map[int]format.Codec{}, columns: map[string]int{}}
+	r.values = make([][]byte, len(r.scope))
+
 	_, keys := inserter.Target.Part(plan.KeyRole)
 	_, values := inserter.Target.Part(plan.ValueRole)
 	var columns []types.Field
@@ -254,30 +253,48 @@ func newRowReader(inserter *engine.Inserter) *rowReader {
 }
 
 func (r *rowReader) row(ctx context.Context, line []byte) (types.Row, error) {
-	r.fields = r.fields[:0]
-
-	s := jsonscan.Scanner{Data: line, MaxDepth: maxRowDepth}
-	isObject := s.Peek() == '{'
-	for i := 0; isObject && s.More(i, '}'); i++ {
-		r.fields = append(r.fields, field{name: s.Key(), value: s.Skip()})
-	}
-	if !isObject || s.End() != nil {
-		return nil, errors.New("the line is not a JSON object; send one on each line")
+	defer clear(r.values)
+	if err := r.split(line); err != nil {
+		return nil, err
 	}
 
 	row := make(types.Row, len(r.scope))
-	for _, f := range r.fields {
-		column, err := r.column(f.name)
-		if err != nil {
-			return nil, err
+	for column, value := range r.values {
+		if value == nil {
+			continue
 		}
-
-		row[column] = nil // the last of two fields counts
-		if err := r.decode(ctx, column, f.value, row); err != nil {
+		if err := r.decode(ctx, column, value, row); err != nil {
 			return nil, fmt.Errorf("the column %s cannot hold its value: %w", r.scope[column].Field, err)
 		}
 	}
 	return row, nil
+}
+
+// split fills r.values from a line. If a column has two fields, the last one counts.
+func (r *rowReader) split(line []byte) error {
+	var unknown error // counts only in valid JSON
+
+	s := jsonscan.Scanner{Data: line, MaxDepth: maxRowDepth}
+	isObject := s.Peek() == '{'
+	for i := 0; isObject && s.More(i, '}'); i++ {
+		name, value := s.Key(), s.Skip()
+		if unknown != nil {
+			continue
+		}
+
+		var column int
+		if column, unknown = r.column(name); unknown == nil {
+			r.values[column] = value
+		}
+	}
+
+	switch err := s.End(); {
+	case errors.Is(err, jsonscan.ErrNotUTF8):
+		return errors.New("the line is not valid UTF-8; convert the rows to that encoding")
+	case err != nil || !isObject:
+		return errors.New("the line is not a JSON object; send one on each line")
+	}
+	return unknown
 }
 
 // column returns the index of the column that a field is for.
