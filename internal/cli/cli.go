@@ -107,7 +107,7 @@ const (
 const toolPrefix = "kafka-"
 
 // rootFor returns a root command that can run args. A broker gets no other commands, because they would delay its start
-// and stay in its memory. Neither do the commands that scripts call for single records.
+// and stay in its memory. Neither do the commands that scripts call for single records or queries.
 func rootFor(a *app.App, args []string) *cobra.Command {
 	if len(args) < 2 || strings.HasPrefix(filepath.Base(args[0]), toolPrefix) {
 		return Root(a)
@@ -124,6 +124,8 @@ func rootFor(a *app.App, args []string) *cobra.Command {
 		return newRoot(a, recordcmd.Produce(a))
 	case "consume":
 		return newRoot(a, recordcmd.Consume(a))
+	case "sql":
+		return newRoot(a, sql.Noun(a, run.SQLServe(a)))
 	}
 	return Root(a)
 }
