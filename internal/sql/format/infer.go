@@ -105,6 +105,9 @@ func (in Inference) Infer(ctx context.Context, samples []Sample) (Spec, types.Ty
 		} else if payload = s.Data; utf8.Valid(payload) && !bytes.ContainsFunc(payload, isBinary) {
 			texts++
 		}
+		if !bytes.Contains(payload, []byte("{")) { // describing its syntax error would cost more than parsing an object
+			continue
+		}
 		if tree, err := jsontree.ParseSchema(string(payload)); err == nil && tree.Kind == jsontree.Object {
 			objects = append(objects, tree)
 		}
