@@ -75,7 +75,7 @@ func TestReadBatchesGivesWhatReadGives(t *testing.T) {
 			want = append(want, describe(r))
 			return nil
 		})
-		err = errors.Join(err, records.ReadBatches(ctx, cl, spans, func(batch []*kgo.Record) error {
+		err = errors.Join(err, records.ReadBatches(ctx, cl, spans, nil, func(batch []*kgo.Record) error {
 			for _, r := range batch {
 				got = append(got, describe(r))
 			}
@@ -86,9 +86,65 @@ func TestReadBatchesGivesWhatReadGives(t *testing.T) {
 			t.Errorf("%v: got %d records, want %d: %v", bounds, len(got), len(want), err)
 		}
 
-		err = records.ReadBatches(ctx, cl, spans, func([]*kgo.Record) error { return context.DeadlineExceeded })
+		err = records.ReadBatches(ctx, cl, spans, nil, func([]*kgo.Record) error { return context.DeadlineExceeded })
 		if !errors.Is(err, context.DeadlineExceeded) || pool.Used() != 0 {
 			t.Errorf("%v: stopping gave %v, and left %d bytes charged", bounds, err, pool.Used())
 		}
+	}
+}
+
+// writeNumbered writes records whose values begin with their offsets, in many batches.
+func writeNumbered(t *testing.T, addr, topic string, count int) {
+	cl := testclient.Connect(t, addr)
+	if _, err := cl.Admin.CreateTopic(t.Context(), 1, 1, nil, topic); err != nil {
+		t.Fatal(err)
+	}
+
+	written := make([]*kgo.Record, count)
+	for i := range written {
+		written[i] = &kgo.Record{Topic: topic, Value: fmt.Appendf(nil, "%-300d", i)}
+	}
+	if err := cl.ProduceSync(t.Context(), written...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestReadBatchesKeepsLastingBatchesAndChecksRecords(t *testing.T) {
+	const topic, end, refused = "numbered", 40_000, 35_000
+	addr := apptest.Broker(t)
+	cl := testclient.Connect(t, addr)
+	writeNumbered(t, addr, topic, end)
+
+	errRefused := errors.New("refused")
+	check := func(r *kgo.Record) error {
+		if r.Offset == refused {
+			return errRefused
+		}
+		return nil
+	}
+
+	var previous []*kgo.Record
+	var next, compared int64
+	spans := []records.Span{{Topic: topic, End: end, Next: end}}
+
+	err := records.ReadBatches(t.Context(), cl, spans, check, func(batch []*kgo.Record) error {
+		for i, r := range previous {
+			offset := next - int64(len(previous)-i)
+			if r.Offset != offset || !bytes.HasPrefix(r.Value, fmt.Appendf(nil, "%d ", offset)) {
+				return fmt.Errorf("the lasting record at offset %d has become %s", offset, describe(r))
+			}
+			compared++
+		}
+
+		next = batch[len(batch)-1].Offset + 1
+		previous = nil
+		if records.IsLasting(batch) {
+			previous = batch
+		}
+		return nil
+	})
+
+	if !errors.Is(err, errRefused) || next > refused || compared < end/2 {
+		t.Errorf("read up to offset %d, and compared %d lasting records: %v", next, compared, err)
 	}
 }

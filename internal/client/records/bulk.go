@@ -26,8 +26,8 @@ const (
 	bulkBatchBytes = 4 << 20
 	// bulkResponses is how many responses can be in memory: one that arrives, one that waits, and one for each load.
 	bulkResponses = 2 + bulkLoads
-	// bulkLoads take turns. One is being filled, one waits, and the caller has one.
-	bulkLoads = 3
+	// bulkLoads take turns. One is being filled, one waits, and the caller has two.
+	bulkLoads = 4
 	// A load is full at loadBytes or at loadBatches, so that it stays in the processor's cache.
 	loadBytes   = 1 << 20
 	loadBatches = 256
@@ -40,6 +40,8 @@ const (
 type bulkReader struct {
 	cl     *client.Client
 	codecs *record.Codecs
+	// check may be nil. It runs where the records are decoded, while they are in the processor's cache.
+	check func(*kgo.Record) error
 
 	responses   chan bulkResponse
 	full, empty chan *load
@@ -65,7 +67,9 @@ type load struct {
 
 // readInBulk moves the start of each span past the records that it has passed to each, and pins it there. It returns only
 // each's error.
-func readInBulk(ctx context.Context, cl *client.Client, spans []Span, each func([]*kgo.Record) error) error {
+func readInBulk(
+	ctx context.Context, cl *client.Client, spans []Span, check func(*kgo.Record) error, each func([]*kgo.Record) error,
+) error {
 	ctx, account := budget.Scope(ctx)
 	defer account.Close()
 
@@ -80,6 +84,7 @@ func readInBulk(ctx context.Context, cl *client.Client, spans []Span, each func(
 	r := &bulkReader{
 		cl:        cl,
 		codecs:    record.NewCodecs(bulkLoads * loadBatches),
+		check:     check,
 		responses: make(chan bulkResponse),
 		full:      make(chan *load, bulkLoads),
 		empty:     make(chan *load, bulkLoads),
@@ -103,6 +108,7 @@ func readInBulk(ctx context.Context, cl *client.Client, spans []Span, each func(
 		_ = r.decodeAll(ctx) // the same
 	})
 
+	var held *load // the last one that each has got; see IsLasting
 	for l := range r.full {
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -115,7 +121,12 @@ func readInBulk(ctx context.Context, cl *client.Client, spans []Span, each func(
 		}
 
 		spans[l.span].Start = min(l.next, spans[l.span].End)
-		r.empty <- l
+		if len(l.pointers) > 0 {
+			l, held = held, l
+		}
+		if l != nil {
+			r.empty <- l
+		}
 	}
 	return nil
 }
@@ -194,7 +205,7 @@ func (r *bulkReader) decodeAll(ctx context.Context) error {
 			}
 
 			var err error
-			if more, err = l.fill(response, r.codecs); err != nil {
+			if more, err = l.fill(response, r); err != nil {
 				return err
 			}
 			r.full <- l
@@ -204,7 +215,7 @@ func (r *bulkReader) decodeAll(ctx context.Context) error {
 }
 
 // fill replaces the records with the next ones of a response, and reports whether that may have more.
-func (l *load) fill(response bulkResponse, codecs *record.Codecs) (more bool, err error) {
+func (l *load) fill(response bulkResponse, reader *bulkReader) (more bool, err error) {
 	for i := range l.iterators {
 		l.iterators[i].Close()
 	}
@@ -224,7 +235,7 @@ func (l *load) fill(response bulkResponse, codecs *record.Codecs) (more bool, er
 
 		if batch == nil {
 			l.next, more = response.Next, false
-		} else if err := l.add(batch, response.wanted, codecs); err != nil {
+		} else if err := l.add(batch, response.wanted, reader); err != nil {
 			return false, err
 		}
 	}
@@ -234,11 +245,14 @@ func (l *load) fill(response bulkResponse, codecs *record.Codecs) (more bool, er
 	for i := range l.records {
 		l.pointers = append(l.pointers, &l.records[i])
 	}
+	if len(l.records) > 0 {
+		l.records[0].Context = lasting
+	}
 	return more, nil
 }
 
 // add appends the records of a batch that are within a span.
-func (l *load) add(batch record.Batch, s Span, codecs *record.Codecs) error {
+func (l *load) add(batch record.Batch, s Span, reader *bulkReader) error {
 	l.next = max(batch.NextOffset(), s.Start)
 	if batch.BaseOffset() >= s.End {
 		return nil
@@ -249,8 +263,13 @@ func (l *load) add(batch record.Batch, s Span, codecs *record.Codecs) error {
 		return err
 	}
 
-	l.iterators = append(l.iterators, batch.Iter(codecs, bulkBatchBytes))
+	l.iterators = append(l.iterators, batch.Iter(reader.codecs, bulkBatchBytes))
 	it := &l.iterators[len(l.iterators)-1]
+	if err := it.Err(); err != nil {
+		return err
+	}
+
+	l.records = slices.Grow(l.records, int(batch.Count()))
 
 	var r record.Record
 	for it.Next(&r) {
@@ -259,7 +278,7 @@ func (l *load) add(batch record.Batch, s Span, codecs *record.Codecs) error {
 			continue
 		}
 
-		l.records = slices.Grow(l.records, 1)[:len(l.records)+1]
+		l.records = l.records[:len(l.records)+1]
 		out := &l.records[len(l.records)-1]
 		out.Topic, out.Partition = s.Topic, s.Partition
 		out.Offset, out.Timestamp = r.Offset, time.UnixMilli(r.Timestamp)
@@ -272,6 +291,12 @@ func (l *load) add(batch record.Batch, s Span, codecs *record.Codecs) error {
 				return err
 			}
 			out.Headers = fetch.DecodeHeaders(r.Headers)
+		}
+
+		if reader.check != nil {
+			if err := reader.check(out); err != nil {
+				return err
+			}
 		}
 	}
 	return it.Err()

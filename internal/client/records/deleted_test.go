@@ -90,7 +90,7 @@ func TestAReadContinuesAfterATrimIfItIsAskedTo(t *testing.T) {
 
 func TestATrimThatOvertakesABulkReadStopsIt(t *testing.T) {
 	withLongTopic(t, func(t longTopic) {
-		err := ReadBatches(t.Context(), t.cl, []Span{{Topic: "t", End: longTopicEnd}}, func(batch []*kgo.Record) error {
+		err := ReadBatches(t.Context(), t.cl, []Span{{Topic: "t", End: longTopicEnd}}, nil, func(batch []*kgo.Record) error {
 			if batch[0].Offset == 0 {
 				t.trim()
 			}
@@ -111,10 +111,10 @@ func TestAReadStartsLaterUnlessItsSpanIsPinned(t *testing.T) {
 		}
 
 		spans := []Span{{Topic: "t", End: longTopicEnd}}
-		if err := ReadBatches(t.Context(), t.cl, spans, count); err != nil || read != 10 {
+		if err := ReadBatches(t.Context(), t.cl, spans, nil, count); err != nil || read != 10 {
 			t.Errorf("read %d records: %v", read, err)
 		}
-		expectText(t.T, ReadBatches(t.Context(), t.cl, Pin(spans), count), "offsets 0 to 11989 of t partition 0")
+		expectText(t.T, ReadBatches(t.Context(), t.cl, Pin(spans), nil, count), "offsets 0 to 11989 of t partition 0")
 
 		// Compaction moves the start of a log too, and loses nothing.
 		compact := []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}}
@@ -122,7 +122,7 @@ func TestAReadStartsLaterUnlessItsSpanIsPinned(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if err := ReadBatches(t.Context(), t.cl, Pin(spans), count); err != nil {
+		if err := ReadBatches(t.Context(), t.cl, Pin(spans), nil, count); err != nil {
 			t.Errorf("in a compacted topic: %v", err)
 		}
 	})

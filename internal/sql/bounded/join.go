@@ -97,7 +97,7 @@ func (j *hashJoin) run(build, probe source, next Consumer) error {
 	defer table.clear()
 
 	build = j.buildPreviews.during(build, func(p Preview) { table.exact.previewColumns(p, j.keys) })
-	probe = j.probePreviews.during(probe, table.preview)
+	probe = j.probePreviews.finding(j.probePreviews.during(probe, table.preview), table.exact.newFinder)
 
 	var builds *spill.Partitions
 	defer func() { builds.Close() }()

@@ -22,6 +22,10 @@ type joinTable struct {
 	// exact finds rows by all their keys. The other two are only for keys with NullsUnknown, and find rows by the
 	// remaining keys: withNull has the rows with NULL in such a key, and withoutNull has the rest.
 	exact, withNull, withoutNull rowIndex
+
+	// found has what exact has for the keys of the next rows of the other side, as far as their scan has looked them up.
+	found      []uint32
+	prefetched []uint32
 }
 
 // rowIndex has a linked list of rows for each key, in the order in which they were added. A link is the position of an entry.
@@ -34,6 +38,14 @@ type rowIndex struct {
 type rowEntry struct{ row, next uint32 }
 
 func (x *rowIndex) entry(link uint32) *rowEntry { return &x.entries.At(int(link))[0] }
+
+// last returns the link to the last entry of a key, or notFound.
+func (x *rowIndex) last(key []byte) uint32 {
+	if link := x.lookUp(key); link != nil {
+		return *link
+	}
+	return notFound
+}
 
 // add returns the bytes that it has allocated.
 func (x *rowIndex) add(key []byte, row int) (bytes int) {
@@ -88,54 +100,75 @@ func (t *joinTable) add(row types.Row) error {
 	return t.memory.Add(bytes)
 }
 
-// preview brings a match for each of some rows of the other side into the cache.
+// preview takes the results of a Finder for the next rows of the other side, and brings a match for each into the cache.
 func (t *joinTable) preview(p Preview) {
-	found := t.exact.previewColumns(p, t.keys)
-	for i, link := range found {
-		found[i] = t.exact.entry(link).row
+	t.found = p.Found
+	if t.exact.count < cachedKeys {
+		return
+	}
+
+	rows := t.prefetched[:0]
+	for _, link := range p.Found {
+		if link != notFound {
+			rows = append(rows, t.exact.entry(link).row)
+		}
 	}
 
 	var touched matchState
-	for _, row := range found {
+	for _, row := range rows {
 		touched += t.states[row]
 	}
 
 	t.exact.previewed.touched += byte(touched)
-	t.rows.Prefetch(found)
+	t.rows.Prefetch(rows)
+	t.prefetched = rows
 }
 
 // probe pairs a row of the other side with its candidates.
 func (t *joinTable) probe(row types.Row, state *matchState, next Consumer) (err error) {
+	// Each row has to take its result, whether it needs that or not.
+	exact := t.lookUpExact(row)
+
 	switch {
 	case t.cannotMatch(row):
 		return nil
 	case t.definite == t.keys:
-		return t.scan(&t.exact, row, state, next)
+		return t.scan(&t.exact, exact, row, state, next)
 	case hasNull(t.keysOf(row)[t.definite:]):
-		err = t.scan(&t.withoutNull, row, state, next)
+		err = t.scan(&t.withoutNull, t.withoutNull.last(t.encode(row, t.definite)), row, state, next)
 	default:
-		err = t.scan(&t.exact, row, state, next)
+		err = t.scan(&t.exact, exact, row, state, next)
 	}
 
 	if err != nil {
 		return err
 	}
-	return t.scan(&t.withNull, row, state, next)
+	return t.scan(&t.withNull, t.withNull.last(t.encode(row, t.definite)), row, state, next)
 }
 
-// scan pairs a row with its candidates in one index.
-func (t *joinTable) scan(x *rowIndex, row types.Row, state *matchState, next Consumer) error {
-	best, keys := matched, t.keys
-	if x != &t.exact {
-		best, keys = maybeMatched, t.definite
+// lookUpExact returns the last link in exact for the next row of the other side, or notFound.
+func (t *joinTable) lookUpExact(row types.Row) uint32 {
+	if len(t.found) == 0 {
+		return t.exact.last(t.encode(row, t.keys))
 	}
 
-	last := x.lookUp(t.encode(row, keys))
-	if last == nil {
+	link := t.found[0]
+	t.found = t.found[1:]
+	return link
+}
+
+// scan pairs a row with its candidates in one index. last is the link to the last of them, or notFound.
+func (t *joinTable) scan(x *rowIndex, last uint32, row types.Row, state *matchState, next Consumer) error {
+	if last == notFound {
 		return nil
 	}
 
-	for before := x.entry(*last); t.buildLeft || !t.isSettled(*state, best); {
+	best := matched
+	if x != &t.exact {
+		best = maybeMatched
+	}
+
+	for before := x.entry(last); t.buildLeft || !t.isSettled(*state, best); {
 		link := before.next
 		entry := x.entry(link)
 		isDone := func() bool { return t.buildLeft && t.isSettled(t.states[entry.row], best) }
@@ -147,7 +180,7 @@ func (t *joinTable) scan(x *rowIndex, row types.Row, state *matchState, next Con
 		}
 
 		switch {
-		case link == *last:
+		case link == last:
 			return nil
 		case isDone():
 			before.next = entry.next // so that repeated keys do not take quadratic time

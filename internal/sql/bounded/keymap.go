@@ -20,15 +20,19 @@ type keyMap struct {
 	previewed previewedKeys
 }
 
-// keySlot has a short key itself, so that most integers are found with one read from memory.
+// keySlot has a short key itself, so that integers and short texts are found with one read from memory.
 type keySlot struct {
-	hash, number uint32
-	// word is 0 in an empty slot. Its highest byte is longKey, or 1 more than the length of the key in its other bytes.
+	// word is 0 in an empty slot. Its highest byte is longKey, or 1 more than the length of a short key. Its other bytes have the
+	// start of that key.
 	word uint64
+	// rest has the last four bytes of a short key that word has no room for, or the hash of a long key.
+	rest   uint32
+	number uint32
 }
 
 const (
-	longestShortKey = 7
+	wordKeyBytes    = 7
+	longestShortKey = wordKeyBytes + 4
 	// longKey marks a word that has the position of its key in keyMap.long.
 	longKey = 0xff << 56
 )
@@ -49,16 +53,16 @@ func (m *keyMap) lookUp(key []byte) *uint32 {
 		return nil
 	}
 
-	hash, word := m.hash(key)
+	return m.find(m.slotOf(key), key)
+}
+
+// find is lookUp for a key whose slotOf is known. It needs the bytes only of a long key.
+func (m *keyMap) find(wanted keySlot, key []byte) *uint32 {
 	mask := uint32(len(m.slots) - 1)
 
-	for i := hash & mask; m.slots[i].word != 0; i = (i + 1) & mask {
+	for i := m.hash(wanted) & mask; m.slots[i].word != 0; i = (i + 1) & mask {
 		slot := &m.slots[i]
-		if slot.hash != hash {
-			continue
-		}
-
-		if word != longKey && slot.word == word || slot.word >= longKey && string(m.longKeyOf(slot)) == string(key) {
+		if slot.resembles(wanted) && (wanted.word != longKey || string(m.longKeyOf(slot)) == string(key)) {
 			return &slot.number
 		}
 	}
@@ -77,27 +81,49 @@ func (m *keyMap) insert(key []byte, number uint32) {
 		m.grow()
 	}
 
-	hash, word := m.hash(key)
-	if word == longKey {
-		word |= uint64(len(m.long))
+	slot := m.slotOf(key)
+	slot.number = number
+	if slot.word == longKey {
+		slot.word |= uint64(len(m.long))
 		m.long = append(binary.LittleEndian.AppendUint32(m.long, uint32(len(key))), key...)
 	}
-	m.place(keySlot{hash: hash, number: number, word: word})
+	m.place(slot)
 }
 
-// hash returns the hash of a key, and its word without a position.
-func (m *keyMap) hash(key []byte) (hash uint32, word uint64) {
-	if len(key) > longestShortKey {
-		return uint32(maphash.Bytes(m.seed, key)), longKey
+// slotOf returns the slot for a key, without a number or a position.
+func (m *keyMap) slotOf(key []byte) keySlot {
+	const wordMask = 1<<(8*wordKeyBytes) - 1
+
+	size := len(key)
+	slot := keySlot{word: uint64(size+1) << 56}
+
+	// Overlapping reads take the place of a loop.
+	switch {
+	case size > longestShortKey:
+		return keySlot{word: longKey, rest: uint32(maphash.Bytes(m.seed, key))}
+	case size > wordKeyBytes:
+		slot.word |= binary.LittleEndian.Uint64(key) & wordMask
+		slot.rest = binary.LittleEndian.Uint32(key[size-4:])
+	case size >= 4:
+		slot.word |= uint64(binary.LittleEndian.Uint32(key)) | uint64(binary.LittleEndian.Uint32(key[size-4:]))<<(8*(size-4))
+	case size > 0:
+		slot.word |= uint64(key[0]) | uint64(key[size/2])<<8 | uint64(key[size-1])<<16
+	}
+	return slot
+}
+
+// resembles reports whether a slot has the short key of another, or a long key with the same hash.
+func (s keySlot) resembles(other keySlot) bool {
+	return s.rest == other.rest && min(s.word, longKey) == other.word
+}
+
+func (m *keyMap) hash(slot keySlot) uint32 {
+	if slot.word >= longKey {
+		return slot.rest
 	}
 
-	word = uint64(len(key)+1) << 56
-	for i, b := range key {
-		word |= uint64(b) << (8 * i % 64)
-	}
-
-	high, low := bits.Mul64(word^m.wordSeed, 0x9e3779b97f4a7c15)
-	return uint32((high ^ low) * 0xc2b2ae3d27d4eb4f >> 32), word
+	high, low := bits.Mul64(slot.word^m.wordSeed, 0x9e3779b97f4a7c15^uint64(slot.rest)<<1)
+	return uint32((high ^ low) * 0xc2b2ae3d27d4eb4f >> 32)
 }
 
 func (m *keyMap) longKeyOf(slot *keySlot) []byte {
@@ -108,6 +134,10 @@ func (m *keyMap) longKeyOf(slot *keySlot) []byte {
 func (m *keyMap) grow() {
 	old := m.slots
 	m.slots = make([]keySlot, 2*len(old))
+
+	// A new page that is read before it is written faults twice.
+	clear(m.slots)
+
 	for _, slot := range old {
 		if slot.word != 0 {
 			m.place(slot)
@@ -117,73 +147,9 @@ func (m *keyMap) grow() {
 
 func (m *keyMap) place(slot keySlot) {
 	mask := uint32(len(m.slots) - 1)
-	i := slot.hash & mask
+	i := m.hash(slot) & mask
 	for m.slots[i].word != 0 {
 		i = (i + 1) & mask
 	}
 	m.slots[i] = slot
-}
-
-// cachedKeys is about how many keys stay in the processor's cache anyway, with what belongs to them.
-const cachedKeys = 4096
-
-// preview brings the keys of some rows into the cache, and returns the numbers of those that the map probably has. The result is
-// valid until the next call.
-func (m *keyMap) preview(p Preview, appendKey func(dst []byte, row int) []byte) []uint32 {
-	if m.count < cachedKeys {
-		return nil
-	}
-
-	w := &m.previewed
-	w.touched += p.touch()
-
-	w.hashes = w.hashes[:0]
-	for row := range p.rows() {
-		w.key = appendKey(w.key[:0], row)
-		hash, _ := m.hash(w.key)
-		w.hashes = append(w.hashes, hash)
-	}
-
-	var touched byte
-	mask := uint32(len(m.slots) - 1)
-	for _, hash := range w.hashes {
-		touched += byte(m.slots[hash&mask].word) + byte(m.slots[(hash+2)&mask].word)
-	}
-
-	w.numbers, w.positions = w.numbers[:0], w.positions[:0]
-	for _, hash := range w.hashes {
-		i := hash & mask
-		for m.slots[i].word != 0 && m.slots[i].hash != hash {
-			i = (i + 1) & mask
-		}
-
-		slot := m.slots[i]
-		if slot.word != 0 {
-			w.numbers = append(w.numbers, slot.number)
-		}
-		if slot.word >= longKey {
-			w.positions = append(w.positions, slot.word&^longKey)
-		}
-	}
-
-	for _, position := range w.positions {
-		touched += m.long[position] + m.long[min(int(position)+4+len(w.key), len(m.long))-1]
-	}
-
-	w.touched += touched
-	return w.numbers
-}
-
-// previewColumns is preview for keys that consist of the previewer's first columns.
-func (m *keyMap) previewColumns(p Preview, columns int) []uint32 {
-	return m.preview(p, func(dst []byte, row int) []byte { return p.appendKey(dst, row, 0, columns) })
-}
-
-// previewedKeys has the buffers of keyMap.preview.
-type previewedKeys struct {
-	key             []byte
-	hashes, numbers []uint32
-	positions       []uint64
-	// touched only keeps the compiler from dropping reads.
-	touched byte
 }

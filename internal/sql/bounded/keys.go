@@ -14,8 +14,13 @@ const (
 	tagInteger = 0xff - iota
 	tagDecimal
 	tagNested
-	tagShortText
 	tagSpan
+)
+
+// A text of up to longestShortText bytes begins with tagShortText plus its length, which is none of the other tags.
+const (
+	tagShortText     = 0x40
+	longestShortText = 0x7f
 )
 
 // appendKey appends bytes that are equal exactly if the values are.
@@ -29,8 +34,8 @@ func appendKey(dst []byte, values types.Row) []byte {
 func appendKeyValue(dst []byte, value any) []byte {
 	switch v := value.(type) {
 	case string:
-		if len(v) <= math.MaxUint8 {
-			return append(append(dst, tagShortText, byte(len(v))), v...)
+		if len(v) <= longestShortText {
+			return append(append(dst, tagShortText+byte(len(v))), v...)
 		}
 	case int64:
 		return appendInteger(dst, v)

@@ -13,14 +13,23 @@ const PreviewRows = 128
 // An operator with a large hash table waits for memory several times for each row, which takes longer than all its other work.
 // For the rows of a preview, it makes each of those reads in a loop of its own, where the processor waits for many at once. The
 // rows then find their data in the cache. A preview changes nothing else, so a scan may leave it out.
+//
+// The rows of a preview are exactly the next ones that the operator gets, and its columns give the same keys as those rows do.
 type Previewer struct {
 	// Columns are those of the source.
 	Columns []int
 	target  *previewTarget
 }
 
-// previewTarget has the function of the operator that is running, or nil.
-type previewTarget struct{ show func(Preview) }
+// previewTarget has the functions of the operator that is running. Each may be nil.
+type previewTarget struct {
+	show      func(Preview)
+	newFinder func() Finder
+}
+
+// Finder looks up the keys of some rows in a table that does not change during the scan, and appends a result for each. It
+// belongs to one goroutine, which need not be the query's own.
+type Finder func(found []uint32, rows Preview) []uint32
 
 // Preview is some rows that a scan is about to pass on.
 type Preview struct {
@@ -29,6 +38,16 @@ type Preview struct {
 	Width  int
 	// Positions says where each of the previewer's columns is in a row.
 	Positions []int
+	// Found has a Finder's result for each row, or is nil. It stays valid until the rows have been passed on.
+	Found []uint32
+}
+
+// NewFinder returns nil unless the operator has a use for Preview.Found. Only the query's own goroutine may call it.
+func (p Previewer) NewFinder() Finder {
+	if p.target.newFinder == nil {
+		return nil
+	}
+	return p.target.newFinder()
 }
 
 // Show passes a preview to the operator. Only the query's own goroutine may call it.
@@ -68,11 +87,21 @@ func (t *previewTarget) during(in source, show func(Preview)) source {
 	}
 }
 
+// finding returns a source whose previews can have the results of finders.
+func (t *previewTarget) finding(in source, newFinder func() Finder) source {
+	return func(next Consumer) error {
+		t.newFinder = newFinder
+		defer func() { t.newFinder = nil }()
+
+		return in(next)
+	}
+}
+
 // of returns a previewer for the values of some expressions, or none unless they are all columns.
 func (t *previewTarget) of(exprs []*check.Expr) []Previewer {
 	p := Previewer{target: t}
 	for _, e := range exprs {
-		if e.Op == check.OpCast && e.Type.IsInteger() && e.Args[0].Type.IsInteger() { // the key stays the same
+		if e.Op == check.OpCast && e.Type.Kind == types.KindBigInt && e.Args[0].Type.IsInteger() { // the key stays the same
 			e = e.Args[0]
 		}
 		if e.Op != check.OpColumn {

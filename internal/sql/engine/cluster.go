@@ -338,16 +338,13 @@ func (r remote) IsCompacted(ctx context.Context, span records.Span) (hasGap bool
 // ReadBatches implements Cluster.
 func (r remote) ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error {
 	var stopped error
-	err := records.ReadBatches(ctx, r.client, spans, func(batch []*kgo.Record) error {
-		for _, record := range batch {
-			if stopped = exec.RefuseSecrets(record); stopped != nil {
-				return stopped
-			}
-		}
-
+	err := records.ReadBatches(ctx, r.client, spans, exec.RefuseSecrets, func(batch []*kgo.Record) error {
 		stopped = each(batch)
 		return stopped
 	})
+	if _, isSecret := errors.AsType[exec.SecretError](err); isSecret {
+		stopped = err
+	}
 	return readError(ctx, spans, stopped, err)
 }
 

@@ -30,12 +30,19 @@ type chunkDecoder struct {
 	skims     bool
 	unskimmed int // recent records for which it has failed
 
+	// finders has an entry for each of the scan's previews, which may be nil.
+	finders  []bounded.Finder
+	previews []bounded.Preview
+
 	key, row types.Row
 	current  *chunk
 }
 
 func (s *streamScan) newDecoder() *chunkDecoder {
-	d := &chunkDecoder{cutoff: s.Cutoff}
+	d := &chunkDecoder{cutoff: s.Cutoff, previews: s.previews}
+	for i := range s.previews {
+		d.finders = append(d.finders, s.Previewers[i].NewFinder())
+	}
 
 	env := s.Env
 	env.Meter = meter.New(s.decoding, "a row of the query")
@@ -92,6 +99,9 @@ func (d *chunkDecoder) decode(c *chunk) {
 	c.offsets = c.offsets[:0]
 	c.faults = c.faults[:0]
 	c.err = nil
+	for i := range c.found {
+		c.found[i] = c.found[i][:0]
+	}
 
 	// The scan has charged for the rows of a chunk, unless that has a single record, which may be of any size.
 	takesShortcuts := d.needsOnlyValue && len(c.records) > 1
@@ -125,6 +135,25 @@ func (d *chunkDecoder) decode(c *chunk) {
 	const rareShare = 8
 	d.skims = d.skimmer != nil && len(c.offsets)+d.unskimmed <= len(c.records)/rareShare
 	d.unskimmed /= 2
+
+	if len(c.offsets) > 1 {
+		d.find(c)
+	}
+}
+
+// find looks up the keys of a chunk's rows, while those are in this processor's cache.
+func (d *chunkDecoder) find(c *chunk) {
+	for i, find := range d.finders {
+		if find == nil || d.previews[i].Width == 0 {
+			continue
+		}
+
+		found := c.found[i]
+		for first := 0; first < len(c.offsets); first += bounded.PreviewRows {
+			found = find(found, c.preview(d.previews[i], first, nil))
+		}
+		c.found[i] = found
+	}
 }
 
 // skim fills the deciding columns. If it reports true, decodeValue would too.

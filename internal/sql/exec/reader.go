@@ -278,14 +278,20 @@ func (r *reader) decode(ctx context.Context, record *kgo.Record, k *Key, row typ
 	return present, err
 }
 
+// SecretError is the error of RefuseSecrets.
+type SecretError struct{ error }
+
+// Unwrap returns the reason, which has the SQLSTATE.
+func (e SecretError) Unwrap() error { return e.error }
+
 // RefuseSecrets returns an error if a record can hold the passwords of connectors, which no query may read.
 func RefuseSecrets(record *kgo.Record) error {
 	if !confidential.Holds(record.Key, record.Value) {
 		return nil
 	}
 
-	return sqlstate.InsufficientPrivilege.Errorf("SQL does not read offset %d of topic %s, because %s",
-		record.Offset, record.Topic, confidential.Reason)
+	return SecretError{sqlstate.InsufficientPrivilege.Errorf("SQL does not read offset %d of topic %s, because %s",
+		record.Offset, record.Topic, confidential.Reason)}
 }
 
 // checkExact returns an error if the reader isExact, and the last value has given a row something that it does not mean.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/sql/bounded"
 	"github.com/klamm/klamm/internal/sql/format"
@@ -67,6 +68,8 @@ type chunk struct {
 	values  []any   // the used columns of the rows, one after another
 	offsets []int64 // of the record of each row
 	faults  []placedFault
+	// found has the results of each previewer's Finder for the rows. It is empty for one that has not run.
+	found [][]uint32
 	// err or panicked has ended the decoding, unless both are nil.
 	err      error
 	panicked any
@@ -75,6 +78,17 @@ type chunk struct {
 func (c *chunk) take(records []*kgo.Record) {
 	c.records = records
 	c.position = Position{Topic: records[0].Topic, Partition: records[0].Partition}
+}
+
+// preview fills a preview with the rows from one on. found is empty, or has a result for each row of the chunk.
+func (c *chunk) preview(p bounded.Preview, first int, found []uint32) bounded.Preview {
+	end := min(first+bounded.PreviewRows, len(c.offsets))
+
+	p.Values = c.values[first*p.Width : end*p.Width]
+	if len(found) > 0 {
+		p.Found = found[first:end]
+	}
+	return p
 }
 
 type placedFault struct {
@@ -125,20 +139,21 @@ func (s *streamScan) previewOf(previewer bounded.Previewer) bounded.Preview {
 	return preview
 }
 
-func (s *streamScan) add(records []*kgo.Record) error {
-	if s.seen <= fewRecords && s.seen+len(records) > fewRecords {
+func (s *streamScan) add(batch []*kgo.Record) error {
+	if s.seen <= fewRecords && s.seen+len(batch) > fewRecords {
 		s.startHelpers()
 	}
-	s.seen += len(records)
+	s.seen += len(batch)
 
-	for len(records) > 0 {
+	isLasting := records.IsLasting(batch)
+	for len(batch) > 0 {
 		var err error
-		if s.jobs != nil && s.chunkSize(records[:1]) > 0 {
-			records, err = s.divide(records)
+		if s.jobs != nil && s.chunkSize(batch[:1]) > 0 {
+			batch, err = s.divide(batch, isLasting)
 		} else if err = s.flush(); err == nil {
 			c := s.ring[0]
-			c.take(records[:1])
-			records = records[1:]
+			c.take(batch[:1])
+			batch = batch[1:]
 			s.own.decode(c)
 			err = s.deliver(c)
 		}
@@ -170,7 +185,7 @@ func (s *streamScan) startHelpers() {
 
 	s.ring = make([]*chunk, chunks)
 	for i := range s.ring {
-		s.ring[i] = &chunk{done: make(chan struct{}, 1)}
+		s.ring[i] = &chunk{done: make(chan struct{}, 1), found: make([][]uint32, len(s.previews))}
 	}
 
 	s.jobs = make(chan *chunk, chunks)
@@ -207,8 +222,11 @@ func (s *streamScan) chunkSize(records []*kgo.Record) int {
 // divide decodes records in parallel, and returns the rest from the first one that is too large for a chunk.
 //
 // It returns as soon as the records are no longer needed, and leaves the rows of the last chunks in the ring. The operators
-// get those while the helpers decode the next batch, so neither has to wait for the other at the start of a batch.
-func (s *streamScan) divide(records []*kgo.Record) ([]*kgo.Record, error) {
+// get those while the helpers decode the next batch, so neither has to wait for the other at the start of a batch. If the batch
+// isLasting, only the chunks of earlier batches have to be decoded by then, so the helpers do not run out of work either.
+func (s *streamScan) divide(records []*kgo.Record, isLasting bool) ([]*kgo.Record, error) {
+	earlier := s.started
+
 	for {
 		for s.started-s.delivered < len(s.ring) {
 			size := s.chunkSize(records)
@@ -224,7 +242,9 @@ func (s *streamScan) divide(records []*kgo.Record) ([]*kgo.Record, error) {
 			<-s.chunkAt(s.decoded).done
 			s.decoded++
 		}
-		if s.decoded == s.started && s.chunkSize(records[:min(len(records), 1)]) == 0 {
+
+		isSafe := s.decoded == s.started || isLasting && s.decoded >= earlier
+		if isSafe && s.chunkSize(records[:min(len(records), 1)]) == 0 {
 			return records, nil
 		}
 
@@ -297,7 +317,7 @@ func (s *streamScan) deliver(c *chunk) error {
 		}
 
 		if i%bounded.PreviewRows == 0 && len(c.offsets) > 1 {
-			s.preview(c.values[i*len(used) : min(i+bounded.PreviewRows, len(c.offsets))*len(used)])
+			s.preview(c, i)
 		}
 
 		for j, v := range c.values[i*len(used):][:len(used)] {
@@ -316,11 +336,11 @@ func (s *streamScan) deliver(c *chunk) error {
 	return c.err
 }
 
-func (s *streamScan) preview(values []any) {
+// preview shows the rows of a chunk from one on.
+func (s *streamScan) preview(c *chunk, first int) {
 	for i, preview := range s.previews {
 		if preview.Width > 0 {
-			preview.Values = values
-			s.Previewers[i].Show(preview)
+			s.Previewers[i].Show(c.preview(preview, first, c.found[i]))
 		}
 	}
 }
