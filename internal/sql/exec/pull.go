@@ -52,6 +52,8 @@ type puller struct {
 	*query
 	ctx    context.Context
 	topics *snapshot
+	// memoryBytes is spill.Options.MemoryBytes.
+	memoryBytes int
 }
 
 // Pull runs a pull query, and passes its rows to each, which may keep them. It returns ErrLimit if LIMIT has ended it.
@@ -64,7 +66,7 @@ func Pull(
 		return err
 	}
 
-	sources := &puller{q, ctx, newSnapshot(topics, bounded.Reads(p.Root))}
+	sources := &puller{query: q, ctx: ctx, topics: newSnapshot(topics, bounded.Reads(p.Root)), memoryBytes: o.MemoryBytes}
 	sources.topics.hasFrontiers = slices.ContainsFunc(p.Sources(), (*plan.Source).HasChangeEvents)
 	operators := bounded.Env{
 		Compiler:   q.Compiler,

@@ -21,8 +21,12 @@ const (
 	chunkBytes = 512 << 10
 	// mostDecoders limits the goroutines of a scan, because one of them runs all later operators.
 	mostDecoders = 4
-	// chunksPerDecoder is how far decoding may be ahead of those operators.
+	// chunksPerDecoder is how far decoding may be ahead of those operators if memory is tight, and mostChunks otherwise. Those
+	// hold about two batches, so the operators have rows while another goroutine decompresses one.
 	chunksPerDecoder = 2
+	mostChunks       = 16
+	// spareShare is the part of the query's memory, and of the free memory, that so many chunks may take.
+	spareShare = 16
 	// fewRecords is how many records are not worth dividing between goroutines.
 	fewRecords = 1024
 )
@@ -167,11 +171,11 @@ func (s *streamScan) add(batch []*kgo.Record) error {
 // startHelpers does nothing if memory is short.
 func (s *streamScan) startHelpers() {
 	decoders := min(runtime.GOMAXPROCS(0), mostDecoders)
-	chunks := chunksPerDecoder * decoders
+	pool := budget.FromContext(s.ctx).Pool()
+	chunks := max(chunksPerDecoder*decoders, s.spareChunks(pool))
 	bytes := chunks*chunkBytes + decoders*format.BulkBytes(len(s.own.reader.valueIndexes))
 
 	// The helpers only save time, so they must not take memory that the query or others need.
-	pool := budget.FromContext(s.ctx).Pool()
 	if pool != nil && int64(bytes) > (pool.Limit()-pool.Used())/4 {
 		return
 	}
@@ -199,6 +203,15 @@ func (s *streamScan) startHelpers() {
 			}
 		})
 	}
+}
+
+// spareChunks returns how many chunks the scan can have without a noticeable loss for others. pool may be nil.
+func (s *streamScan) spareChunks(pool *budget.Pool) int {
+	free := int64(s.memoryBytes)
+	if pool != nil {
+		free = min(free, pool.Limit()-pool.Used())
+	}
+	return int(min(free/spareShare/chunkBytes, mostChunks))
 }
 
 // chunkSize returns how many of the first records fit in a chunk.
