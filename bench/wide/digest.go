@@ -25,10 +25,10 @@ func (d digest) String() string {
 	return fmt.Sprintf("%d records with the digest %016x", d.count, d.sum)
 }
 
-// addBytes adds a record of which every byte counts.
+// addBytes adds a record that is compared byte for byte.
 func (d *digest) addBytes(b []byte) { d.add(maphash.Bytes(digestSeed, b)) }
 
-// addCells adds a record of which only the fields count, as hashField compares them.
+// addCells adds a record that is compared field by field, with hashField.
 func (d *digest) addCells(names, cells []string) {
 	var sum uint64
 	for i, cell := range cells {
@@ -72,7 +72,7 @@ func hashField(name, cell string) uint64 {
 // A format computes the digest of an output.
 type format func(data []byte) (digest, error)
 
-// asLines takes each line as a record of which every byte counts.
+// asLines takes each line as a record, and compares it byte for byte.
 func asLines(data []byte) (d digest, _ error) {
 	for line := range bytes.Lines(data) {
 		d.addBytes(bytes.TrimSuffix(line, []byte("\n")))

@@ -18,7 +18,10 @@ const (
 	maxMessages = 20_000
 )
 
-var messagingRows = slices.Concat(messageRows("mqtt", "Paho", newMQTTQueue), messageRows("rabbitmq", "amqp091-go", newRabbitQueue))
+var messagingRows = slices.Concat(
+	messageRows("mqtt", "Paho", newMQTTQueue),
+	messageRows("rabbitmq", "amqp091-go", newRabbitQueue),
+)
 
 // messageQueue is the trial's queue in another broker. It keeps its messages until someone subscribes.
 type messageQueue struct {

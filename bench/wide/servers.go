@@ -28,7 +28,7 @@ const (
 	postgresPort
 	mariaDBPort
 	secondBrokerPort
-	// listenerPort is that of the source connector that listens, or of the receiver of a sink's requests.
+	// listenerPort is where a source connector listens, or where a sink sends its requests.
 	listenerPort
 	minioPort
 	mosquittoPort

@@ -29,7 +29,7 @@ type column struct {
 	isOptional bool
 	// value returns a scalar as text, without quotes.
 	value func(g *generator) string
-	// fields are those of a record, or the one element of an array.
+	// fields has a record's fields, or an array's one element.
 	fields []column
 }
 
@@ -51,7 +51,7 @@ type generator struct {
 	columns   []column
 	customers int
 	random    *rand.Rand
-	// id is that of the next record.
+	// id is the next record's id.
 	id int
 }
 

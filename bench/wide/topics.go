@@ -84,7 +84,8 @@ var topicRows = []row{
 	},
 }
 
-var grepsLastKey = peer{"grep on the file", command("sh -c", prints(asLines, lastLine), `grep -F '"$lastKey"' $lines | tail -n 1`)}
+var grepsLastKey = peer{"grep on the file",
+	command("sh -c", prints(asLines, lastLine), `grep -F '"$lastKey"' $lines | tail -n 1`)}
 
 func grepRow(name, ourArgs, grepArgs string) row {
 	return row{
@@ -107,7 +108,7 @@ func printsSample(t *trial) {
 	}
 
 	if len(sample) != min(sampleSize, t.records) || len(foreign) > 0 {
-		t.must(fmt.Errorf("wrong result: %d different records, of which the input lacks %d", len(sample), len(foreign)))
+		t.must(fmt.Errorf("wrong result: %d different records, and %d of them are not in the input", len(sample), len(foreign)))
 	}
 }
 

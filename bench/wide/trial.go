@@ -21,7 +21,7 @@ import (
 // errNotInstalled makes a row skipped instead of failed.
 var errNotInstalled = errors.New("not installed")
 
-// cost is what the timed part of a trial took. CPU time is that of its commands and of Klamm's servers.
+// cost is what the timed part of a trial took. CPU time covers its commands and Klamm's servers.
 type cost struct{ wall, cpu time.Duration }
 
 // trial is one run of one side of a row. Like a test, it ends at its first failure, so its methods return no errors.
@@ -246,7 +246,7 @@ func (t *trial) digest(f format, data []byte) digest {
 	return d
 }
 
-// expect fails the trial unless data has the expected records. Without an expectation, they must be those of the row's
+// expect fails the trial unless data has the expected records. Without an expectation, they must match the row's
 // first trial, which is the peer's.
 func (t *trial) expect(data []byte, f format, want expectation) {
 	got := t.digest(f, data)

@@ -90,7 +90,8 @@ func (v *validator) prepareBatches(e *Produced, opts *commitlog.Options, o *Appe
 		}
 		if len(b) == len(e.Records) { // among other batches, it would leave a gap
 			b = b.DropContentChecksum()
-			rest, e.Records, e.Entry.Records = b, b, b
+			rest = b
+			e.Records, e.Entry.Records = b, b
 		}
 		out, refused, err := record.Apply(b, &rules, v.codecs)
 		if err != nil {

@@ -62,7 +62,8 @@ func (f *noteFilter) fill() {
 	}
 }
 
-// takeRecords returns the whole lines that have arrived, up to the first that may begin a note. They are valid until the next read.
+// takeRecords returns the whole lines that have arrived, up to the first that may begin a note.
+// They are valid until the next read.
 func (f *noteFilter) takeRecords() []byte {
 	arrived, _ := f.in.Peek(f.in.Buffered())
 

@@ -307,7 +307,10 @@ func (r *replaying) copy(ctx context.Context, other *app.App, to *client.Client)
 			return ctx.Err()
 		}
 		n++
-		out = kgo.Record{Topic: r.to, Partition: rec.Partition, Key: rec.Key, Value: rec.Value, Headers: rec.Headers, Timestamp: rec.Timestamp}
+		out = kgo.Record{
+			Topic: r.to, Partition: rec.Partition, Timestamp: rec.Timestamp,
+			Key: rec.Key, Value: rec.Value, Headers: rec.Headers,
+		}
 		if !r.keep {
 			out.Partition = -1
 		}

@@ -33,7 +33,7 @@ func (c *cells) at(i int) []byte {
 
 func (c *cells) reset() { c.data, c.ends = c.data[:0], c.ends[:0] }
 
-// rowEncoder turns the rows of the engine into those of a receiver.
+// rowEncoder converts the engine's rows for a receiver.
 type rowEncoder struct {
 	columns []types.Field
 	encoded cells

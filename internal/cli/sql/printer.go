@@ -142,7 +142,8 @@ func (p *printer) writeBatch() (err error) {
 		return p.printList()
 	}
 
-	if p.out = out; len(out) > 0 {
+	p.out = out
+	if len(out) > 0 {
 		_, err = p.app.Out.Write(out)
 	}
 	return err

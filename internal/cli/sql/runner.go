@@ -82,7 +82,8 @@ func (r *runner) warn(message string) { r.app.Say("warning: %s", message) }
 func (r *runner) runStatement(ctx context.Context, s script, statement syntax.Text) error {
 	var parsed syntax.Statement
 	if sqlclient.FirstWord(statement) == "RUN" {
-		parsed, _, _ = syntax.Parse(statement, syntax.Options{}) // with variables, it may not parse here, and is then the backend's
+		// With variables, a statement may not parse here. It is then the backend's.
+		parsed, _, _ = syntax.Parse(statement, syntax.Options{})
 	}
 	if nested, ok := parsed.(*syntax.RunScript); ok {
 		if s.depth == maxScriptDepth {

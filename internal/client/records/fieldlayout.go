@@ -14,7 +14,7 @@ type fieldLayout []layoutField
 
 type layoutField struct {
 	verb      byte
-	separator []byte // that of the last field lacks the end of the line
+	separator []byte // the last field's has no line break
 }
 
 // parseFieldLayout returns nil unless a valid layout of one line is a fieldLayout.

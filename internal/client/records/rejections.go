@@ -95,7 +95,8 @@ func (w *Writer) Failure(to string) *failure.Error {
 	return f
 }
 
-// describeWritten says which records were written in spite of the failure. Other partitions may have taken later ones. mu is held.
+// describeWritten says which records were written despite the failure. Other partitions may have taken later ones.
+// mu is held.
 func (w *Writer) describeWritten() string {
 	before := w.failure.number - 1
 	text := humanize.Count(before, "record") + " before it were written"

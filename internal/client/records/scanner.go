@@ -23,7 +23,7 @@ type scanner struct {
 	content    []byte // of its keys and values
 	hour       []byte // how the last timestamp began, up to its minutes
 	hourMillis int64  // that time since 1970
-	topic      string // of the last line, which is usually that of the next
+	topic      string // of the last line; the next line usually has the same
 }
 
 // parse is ParseJSON for a line that is known to be UTF-8. The record is valid until the next call.

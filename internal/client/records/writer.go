@@ -50,7 +50,7 @@ type Writer struct {
 	mu      sync.Mutex // guards the fields below
 	done    int64
 	dropped int64 // records that were given up
-	inDoubt int64 // those of them that may be written after all
+	inDoubt int64 // dropped records that may have been written after all
 	bytes   int64
 	last    time.Time // of the last acknowledgement, or when there was nothing to write
 	failure *writeFailure
@@ -263,7 +263,8 @@ func (w *Writer) watchStall() {
 		}
 		switch {
 		case stalled > w.cl.Timeout && time.Since(throttledAt) > w.cl.Timeout:
-			w.giveUp(fmt.Errorf("%w: the broker accepted nothing for %s%s", context.DeadlineExceeded, humanize.Duration(w.cl.Timeout), w.why("; its last answer was ")))
+			w.giveUp(fmt.Errorf("%w: the broker accepted nothing for %s%s",
+				context.DeadlineExceeded, humanize.Duration(w.cl.Timeout), w.why("; its last answer was ")))
 			return
 		case w.asked.Err() != nil && stalled > interruptTimeout:
 			w.giveUp(fmt.Errorf("%w while the broker accepted nothing%s", context.Canceled, w.why("; its last answer was ")))

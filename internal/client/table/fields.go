@@ -15,7 +15,7 @@ const maxCellNesting = 10_000
 type fieldCells struct {
 	names   []string
 	indexes map[string]int // of the names
-	// follows has the index of the field that came after each one in the last object, and at its end that of the first. Most
+	// follows has the index of the field that came after each one in the last object, and ends with the first field's. Most
 	// objects are alike, so this saves looking the names up.
 	follows []int
 

@@ -34,7 +34,7 @@ func (r *reader) scanRows() error {
 	}
 	running.Wait()
 
-	// In this order, the messages and the error are those of one pass from the top.
+	// In this order, the messages and the error are the same as in one pass from the top.
 	var repeated, short int
 	for _, s := range surveys {
 		for _, row := range s.firstShort[:min(len(s.firstShort), max(maxNamedRows-short, 0))] {

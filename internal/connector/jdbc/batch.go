@@ -6,7 +6,7 @@ import "github.com/klamm/klamm/connect"
 type batch struct {
 	rows []row
 	args []any // of the latest rows
-	// lastLayout is that of all records with lastForm, or nil. Most records are like the one before them.
+	// lastLayout is the layout for records with lastForm, or nil. Most records are like the one before them.
 	lastForm   recordForm
 	lastLayout *layout
 }

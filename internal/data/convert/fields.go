@@ -18,7 +18,7 @@ import (
 
 // Fields is a payload whose value is a struct, divided into its fields. It refers to the payload.
 type Fields struct {
-	// Schema is that of the struct.
+	// Schema describes the struct.
 	Schema *connect.Schema
 	// Split has an entry for each field. It has the value of those whose schema IsPlain.
 	Split []schema.SplitField

@@ -16,7 +16,7 @@ import (
 // concurrent use.
 type Payloads struct {
 	codec codec
-	// fields is for an Avro record, or for the first Protobuf message. It may be nil, and so may those of the messages.
+	// fields is for an Avro record, or for the first Protobuf message. It may be nil, and so may each message's fields.
 	fields   *Fields
 	messages map[protoreflect.MessageDescriptor]*Fields
 }

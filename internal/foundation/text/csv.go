@@ -53,8 +53,8 @@ func Rows(s string) iter.Seq2[Row, error] {
 // Part is some consecutive rows of CSV.
 type Part struct{ start splitter }
 
-// Parts divides CSV into parts of at least so many bytes, except for the last, so that several goroutines can read them. Up to the
-// first error, their rows are those of Rows.
+// Parts divides CSV so that several goroutines can read it. Each part but the last has at least so many bytes. Up to the
+// first error, they yield the same rows as Rows.
 func Parts(s string, bytes int) (parts []Part, err error) {
 	if err := checkLineSizes(s); err != nil {
 		return nil, err

@@ -66,7 +66,7 @@ func (m *markReader) Read(p []byte) (n int, err error) {
 		first, m.err = m.in.Peek(1)
 
 		m.chosen = m.in
-		if m.err == nil && first[0] >= byteOrderMark[0] { // those of UTF-16 begin with higher bytes
+		if m.err == nil && first[0] >= byteOrderMark[0] { // UTF-16's marks begin with higher bytes
 			m.chosen = transform.NewReader(m.in, &decoder{Transformer: unicode.BOMOverride(transform.Nop)})
 		}
 	}

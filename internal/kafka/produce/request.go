@@ -20,7 +20,7 @@ type request struct {
 
 	// issued is closed when no later request can overtake this one. It is nil unless the writer pipelines.
 	issued chan struct{}
-	after  []<-chan struct{} // those of the requests with the previous batches
+	after  []<-chan struct{} // the issued channels of the requests with the previous batches
 }
 
 // result is the outcome of an attempt to write a batch.

@@ -1,6 +1,6 @@
 // Package heapfloor keeps the collector from running all the time in a command whose heap is small.
 //
-// The initializers of the linked packages allocate about as much as starts the first collection, which would take a quarter of the
+// The initializers of the linked packages allocate enough to start the first collection, which would take a quarter of the
 // time of a short command. So importing this package postpones it. It imports so little that it is initialized before them.
 //
 // GOGC in the environment wins.

@@ -67,7 +67,7 @@ func unlz4Frame(o *output, src []byte, magic int8) (rest []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	flags, maxBlock, contentSize := h.flags, h.maxBlock, h.contentSize
+	flags, maxBlock := h.flags, h.maxBlock
 	start := len(o.b)
 	for {
 		if len(src) < 4 {
@@ -112,7 +112,7 @@ func unlz4Frame(o *output, src []byte, magic int8) (rest []byte, err error) {
 	}
 
 	// Java refuses linked blocks, and librdkafka a wrong size.
-	if flags&lz4Independent == 0 || contentSize != 0 && contentSize != uint64(len(o.b)-start) {
+	if flags&lz4Independent == 0 || h.contentSize != 0 && h.contentSize != uint64(len(o.b)-start) {
 		o.unportable = true
 	}
 	return src, nil

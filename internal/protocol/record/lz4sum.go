@@ -5,8 +5,8 @@ import "encoding/binary"
 // lz4SumSize is the size of the checksum of a block or of a frame's content.
 const lz4SumSize = 4
 
-// DropContentChecksum removes the checksum of the decompressed records from a batch that is one LZ4 frame. It changes b, which has
-// passed Check, and returns what remains of it. Any other batch stays as it is.
+// DropContentChecksum removes the checksum of the decompressed records from a batch that is one LZ4 frame. It changes b,
+// which has passed Check, and returns what remains of it. Any other batch stays as it is.
 //
 // Go's clients add this checksum, and Java's and librdkafka do not. It takes as long to compute as the decompression, and the
 // batch's CRC covers the same records. Kafka stores it unchecked, but then most consumers cannot get past a wrong one.

@@ -25,7 +25,7 @@ const maxSharedRecordBytes = 900_000
 // Records that a broker has refused because of another one in their batch are written again without it, up to so many times.
 const (
 	listRetries   = 0 // the records of a list belong together
-	streamRetries = 8 // those of v3 do not, and the proxy decides which of them share a batch
+	streamRetries = 8 // v3's records do not, and the proxy decides which of them share a batch
 )
 
 // outcome is what became of a record.

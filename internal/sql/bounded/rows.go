@@ -98,7 +98,7 @@ func (c *compiler) columns(exprs []*check.Expr) []column {
 	return columns
 }
 
-// copiesOf returns columns that copy those of the input.
+// copiesOf returns columns that copy the input's columns.
 func copiesOf(indexes []int) (columns []column) {
 	for _, i := range indexes {
 		columns = append(columns, column{index: i})

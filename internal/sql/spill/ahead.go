@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// A batch of rows that are unpacked ahead has about aheadBytes of entries, none of which is larger.
+	// A batch of rows that are unpacked ahead has about aheadBytes of entries. No single entry is larger.
 	aheadBytes   = 16 << 10
 	aheadBatches = 4
 	// aheadMemory is the most that the batches take: each byte can be a value.

@@ -26,7 +26,8 @@ func ReadProcessorTime() ProcessorTime {
 
 func parseProcessorTime(stat string) ProcessorTime {
 	var user, nice, system, idle, wait, hard, soft, stolen int64
-	if _, err := fmt.Sscanf(stat, "cpu %d %d %d %d %d %d %d %d", &user, &nice, &system, &idle, &wait, &hard, &soft, &stolen); err != nil {
+	_, err := fmt.Sscanf(stat, "cpu %d %d %d %d %d %d %d %d", &user, &nice, &system, &idle, &wait, &hard, &soft, &stolen)
+	if err != nil {
 		return ProcessorTime{}
 	}
 	return ProcessorTime{Idle: idle + wait, Total: user + nice + system + idle + wait + hard + soft + stolen}

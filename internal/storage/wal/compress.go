@@ -71,7 +71,8 @@ func (w *Log) noteStrain(r *round) {
 	}
 }
 
-// sampleProcessors pauses or continues compression, if it is time to look. The caller is not a commit, which must not wait for that.
+// sampleProcessors pauses or continues compression, if it is time to look. Commits leave this to keep, so that they
+// never wait for it.
 func (w *Log) sampleProcessors() {
 	c := &w.compression
 	w.mu.Lock()
@@ -91,7 +92,8 @@ func (w *Log) sampleProcessors() {
 		idle := float64(sample.Idle-c.sample.Idle) / float64(total)
 		c.paused.Store(idle < minIdle || c.paused.Load() && idle < spareIdle)
 	}
-	c.sample, c.sampled, c.sampleDue = sample, now, false
+	c.sample, c.sampled = sample, now
+	c.sampleDue = false
 }
 
 // compresses reports whether the log tries to compress an entry of n bytes.

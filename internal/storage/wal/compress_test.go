@@ -21,7 +21,8 @@ func roomyLog(t *testing.T, m *disk.Mem) *Log {
 	w.Remove()
 
 	o := w.opt
-	o.MaxBytes, o.FirstFile, o.LastFile = 16<<20, 4<<20, 4<<20
+	o.MaxBytes = 16 << 20
+	o.FirstFile, o.LastFile = 4<<20, 4<<20
 	w = New(m, "d", o)
 	t.Cleanup(w.Close)
 	for w.Keep() {

@@ -205,8 +205,8 @@ func allWhole(b []byte, whole func([]byte) bool) bool {
 	return eachEntry(b, func(entry []byte, _ Entry) bool { return whole(entry) })
 }
 
-// eachEntry calls do for each entry of a round, with its place in the round, until it returns false. It returns false then too, or if
-// the round is malformed.
+// eachEntry calls do for each entry of a round, with its place in the round, until it returns false. It returns false then
+// too, or if the round is malformed.
 func eachEntry(b []byte, do func([]byte, Entry) bool) bool {
 	for at := roundHead; at < len(b); {
 		length := uint32(0)
@@ -223,7 +223,9 @@ func eachEntry(b []byte, do func([]byte, Entry) bool) bool {
 		if e.compressed {
 			entry = decompress(entry)
 		}
-		if e.n = len(entry); entry == nil || !do(entry, e) {
+
+		e.n = len(entry)
+		if entry == nil || !do(entry, e) {
 			return false
 		}
 		at += e.stored

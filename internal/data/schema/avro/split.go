@@ -12,7 +12,7 @@ import (
 // Splitter divides the payloads of a record into its fields.
 type Splitter struct {
 	fields []*field
-	// symbols has those of the enums at the top, by their types.
+	// symbols has the symbols of each top-level enum, by its type.
 	symbols map[*node][][]byte
 }
 

@@ -305,7 +305,8 @@ func (r *rowReader) column(name []byte) (int, error) {
 
 	found := nameOf(string(name)).Find(len(r.scope), func(i int) string { return r.scope[i].Name })
 	if len(found) != 1 || r.codecs[found[0]] == nil {
-		return 0, fmt.Errorf("%s has no column %s that can be written; DESCRIBE lists its columns", r.Target.Noun(), syntax.Shorten(string(name)))
+		return 0, fmt.Errorf("%s has no column %s that can be written; DESCRIBE lists its columns",
+			r.Target.Noun(), syntax.Shorten(string(name)))
 	}
 
 	if len(r.columns) < 2*len(r.scope) { // a name has any number of spellings
