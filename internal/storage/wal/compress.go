@@ -16,8 +16,10 @@ import (
 const (
 	// compressedFlag is set in the length of an entry that is an S2 block, which extends Snappy's format.
 	compressedFlag = 1 << 31
-	// minCompressed is the size of the smallest entry that is compressed.
+	// Entries from minCompressed to maxCompressed bytes are compressed. Larger appends leave the log when they queue up, and
+	// are then written only once. Compressing them would delay that, and gain nothing.
 	minCompressed = 512
+	maxCompressed = 32 << 10
 
 	// A commit shows that bandwidth is the limit if its entries have strainedRound bytes, and it takes at least strainedTime, and
 	// strainedByte for each byte that it writes. Compressing a byte takes about 1 ns.
@@ -103,7 +105,7 @@ func (w *Log) compresses(n int) bool {
 	}
 
 	c := &w.compression
-	return n >= minCompressed && n <= maxRound && c.wanted.Load() && c.allowed.Load() && !c.paused.Load()
+	return n >= minCompressed && n <= maxCompressed && c.wanted.Load() && c.allowed.Load() && !c.paused.Load()
 }
 
 // compressor has the memory for compressing one entry.
