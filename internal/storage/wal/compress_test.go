@@ -54,8 +54,14 @@ func TestEntriesAreCompressedOnlyWhileBandwidthIsTheLimit(t *testing.T) {
 			w.AllowCompression(c.allowed)
 
 			var o owner
-			if isCompressed(w, &o, c.size) {
-				t.Errorf("%s: the first entry is compressed", name)
+			add(w, &o, 1, strings.Repeat("x", c.size))
+			if isCompressed(w, &o, 1000) {
+				t.Errorf("%s: an entry of the first commit is compressed", name)
+			}
+
+			add(w, &o, 1, strings.Repeat("x", maxCompressed))
+			if w.open.saved > 0 {
+				t.Errorf("%s: a large entry is compressed", name)
 			}
 			if got := isCompressed(w, &o, 1000); got != c.wanted {
 				t.Errorf("%s: the next entry is compressed: %v", name, got)
@@ -89,7 +95,8 @@ func TestCompressionPausesWhileTheProcessorsAreTheLimit(t *testing.T) {
 			var got bool
 			for range 12 {
 				spent.Idle, spent.Total = spent.Idle+phase.idle, spent.Total+100
-				got = isCompressed(w, &o, strainedRound)
+				add(w, &o, 1, strings.Repeat("x", strainedRound))
+				got = isCompressed(w, &o, 1000)
 				for w.Keep() {
 				}
 			}
