@@ -147,8 +147,12 @@ type summaryV3 struct {
 
 // reportUploads returns a line for each upload.
 func (q *request) reportUploads(uploads []*upload) (lines []byte) {
-	head := fmt.Sprintf(`{"error_code":%d,"cluster_id":%s,"topic_name":%s`,
-		http.StatusOK, marshal(q.PathValue("cluster")), marshal(q.PathValue("topic")))
+	head := marshal(struct {
+		Code    int    `json:"error_code"`
+		Cluster string `json:"cluster_id"`
+		Topic   string `json:"topic_name"`
+	}{http.StatusOK, q.PathValue("cluster"), q.PathValue("topic")})
+	head = head[:len(head)-1] // the object stays open
 
 	for _, u := range uploads {
 		if u.err != nil {

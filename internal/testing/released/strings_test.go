@@ -3,6 +3,7 @@ package released
 import (
 	"go/ast"
 	"go/token"
+	"go/types"
 	"reflect"
 	"regexp"
 	"strconv"
@@ -30,6 +31,8 @@ func addStrings(file *ast.File, path string, to entries) {
 			if n.Tok == token.DEFINE {
 				names.bind(n.Lhs[0], n.Rhs[0])
 			}
+		case *ast.SwitchStmt:
+			addScannedFields(n, names, to)
 		case *ast.BinaryExpr:
 			if text, ok := names.evaluate(n); ok && route.MatchString(text) {
 				to.add("route", text)
@@ -52,6 +55,22 @@ func addStrings(file *ast.File, path string, to entries) {
 
 		return true
 	})
+}
+
+// addScannedFields adds the cases of a switch over the names that a jsonscan.Scanner reads, which have no struct tags.
+func addScannedFields(s *ast.SwitchStmt, names stringNames, to entries) {
+	init, ok := s.Init.(*ast.AssignStmt)
+	if !ok || !strings.HasSuffix(types.ExprString(init.Rhs[0]), ".Key()") {
+		return
+	}
+
+	for _, clause := range s.Body.List {
+		for _, name := range clause.(*ast.CaseClause).List {
+			if field, ok := names.evaluate(name); ok {
+				to.add("json", field)
+			}
+		}
+	}
 }
 
 // stringNames has the constants and variables of a file, so far, whose values are known strings.
