@@ -318,7 +318,7 @@ func routeV3(t *testing.T, list, topic string) string {
 	return "POST /v3/clusters/" + clusters.Data[0].ID + "/topics/" + topic + "/records"
 }
 
-func TestV3FailsOnlyTheRecordsThatABrokerRefuses(t *testing.T) {
+func TestV3WritesTheRecordsBesideARefusedOneAgain(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.createTopic("compacted", 1, "cleanup.policy=compact")
@@ -328,12 +328,14 @@ func TestV3FailsOnlyTheRecordsThatABrokerRefuses(t *testing.T) {
 	var body strings.Builder
 	var want []string
 	for i := range 2000 {
-		key := "null"
-		if !lacksKey(i) {
-			key = fmt.Sprintf(`{"type":"JSON","data":%d}`, i)
-			want = append(want, fmt.Sprint(i))
+		if lacksKey(i) {
+			// Its size keeps it from the shared producer. There, a later record may be written first, which rules out a retry.
+			fmt.Fprintf(&body, `{"value":{"type":"STRING","data":"%s"}}`, strings.Repeat("x", maxSharedRecordBytes+1))
+			continue
 		}
-		fmt.Fprintf(&body, `{"key":%s,"value":{"type":"JSON","data":%d}}`, key, i)
+
+		want = append(want, fmt.Sprint(i))
+		fmt.Fprintf(&body, `{"key":{"type":"JSON","data":%d},"value":{"type":"JSON","data":%[1]d}}`, i)
 	}
 
 	lines := p.expect(routeV3(t, p.expect("GET /v3/clusters", "", 200), "compacted"), body.String(), 200)
