@@ -14,7 +14,7 @@ import (
 // owners' files. Elsewhere, compression would only cost CPU time.
 
 const (
-	// compressedFlag is set in the length of an entry that is an S2 block, which extends Snappy's format.
+	// compressedFlag is set in the length of an entry that is a block of Snappy.
 	compressedFlag = 1 << 31
 	// Entries from minCompressed to maxCompressed bytes are compressed. Larger appends leave the log when they queue up, and
 	// are then written only once. Compressing them would delay that, and gain nothing.
@@ -120,7 +120,7 @@ func (c *compressor) compress(head []byte, pieces [][]byte) []byte {
 		c.plain = append(c.plain, piece...)
 	}
 
-	c.block = s2.Encode(c.block[:cap(c.block)], c.plain)
+	c.block = s2.EncodeSnappy(c.block[:cap(c.block)], c.plain)
 	if len(c.block) > len(c.plain)-len(c.plain)/8 {
 		return nil
 	}
