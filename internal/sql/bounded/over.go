@@ -20,7 +20,7 @@ type over struct {
 	// passed has the columns of the input that the consumer reads. Their values begin at the column firstPassed.
 	passed      []int
 	firstPassed int
-	// partitionBy and orderBy are for the computed row, of which the first keyColumns are dropped.
+	// partitionBy and orderBy apply to the computed row. Its first keyColumns columns are dropped afterwards.
 	partitionBy, orderBy ordering
 	keyColumns           int
 	// rangeBy is the ORDER BY of a frame whose bounds are values.

@@ -16,7 +16,7 @@ const PreviewRows = 128
 //
 // The rows of a preview are exactly the next ones that the operator gets, and its columns give the same keys as those rows do.
 type Previewer struct {
-	// Columns are those of the source.
+	// Columns are indexes into the source's columns.
 	Columns []int
 	target  *previewTarget
 }
